@@ -21,7 +21,7 @@ internal sealed class QueueHealthCheck(string queueName, QueueHandlerMonitor mon
 
     private IEnumerable<string> FindProblems(QueueStatus? status, (SupervisedAttempt Attempt, TimeSpan Age)[] attempts)
     {
-        TimeSpan overdueThreshold = monitor.Options.Timeout ?? QueueHandlerPolicy.AttemptOverdueThreshold;
+        TimeSpan overdueThreshold = monitor.Options.Timeout ?? QueueConsumerOptions.AttemptOverdueThreshold;
         if ((monitor.StoreError ?? attempts.Select(static entry => entry.Attempt.StoreError).OfType<string>().FirstOrDefault()) is { } storeError)
             yield return $"The handler of the queue '{queueName}' cannot use the store. {storeError}";
         else if (attempts is [var oldest, ..] && oldest.Age > overdueThreshold)

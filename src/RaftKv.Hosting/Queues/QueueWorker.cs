@@ -27,27 +27,20 @@ internal sealed class QueueWorker<T>(
     public async Task RunAsync(CancellationToken stoppingToken, CancellationToken abortToken)
     {
         Monitor.Probe = CoordinationServices.GetOrCreateFor(store).Probes.Current;
-        QueueHandlerPolicy policy = new(_clock)
-        {
-            Options = _takeOptions,
-            ReplicaName = ReplicaName,
-            AttemptTimeout = options.Timeout,
-            DelayAfterCrash = options.DelayAfterCrash,
-            Observer = Monitor,
-        };
-        QueueConsumer consumer = store.Queues.CreateConsumer(queueName, policy);
+        QueueConsumerOptions consumerOptions = new(ReplicaName, options.Timeout, options.DelayAfterCrash, Observer: Monitor, ReadsTraceContext: true);
+        QueueConsumer consumer = store.Queues.CreateConsumer(queueName, consumerOptions, _takeOptions.TimeToLive);
         TraceSuppressor.Suppress();
         using CancellationTokenRegistration stopRegistration = stoppingToken.Register(consumer.Dispatcher.StopWhenIdle);
         Task dispatchTask = consumer.Dispatcher.RunAsync();
         await Task.WhenAll(
-            Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(consumer, policy, stoppingToken, abortToken))).ConfigureAwait(false);
+            Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(consumer, stoppingToken, abortToken))).ConfigureAwait(false);
         // Without a quorum, the dispatcher's last request must not hold up the shutdown. Its keys then expire.
         await Task.WhenAny(dispatchTask, DelayRetryAsync()).ConfigureAwait(false);
     }
 
-    private async Task ConsumeAsync(QueueConsumer consumer, QueueHandlerPolicy policy, CancellationToken stoppingToken, CancellationToken abortToken)
+    private async Task ConsumeAsync(QueueConsumer consumer, CancellationToken stoppingToken, CancellationToken abortToken)
     {
-        QueueHandlerSlot slot = new(consumer, policy, isOnlySlot: options.ConcurrencyMax == 1, stoppingToken);
+        QueueHandlerSlot slot = new(consumer, _takeOptions, isOnlySlot: options.ConcurrencyMax == 1, stoppingToken);
         while (slot.HasRequestedItem || !stoppingToken.IsCancellationRequested)
         {
             try

@@ -81,7 +81,7 @@ public sealed class SweepOrderTests
 
         async Task LosePresenceAsync()
         {
-            QueueConsumer consumer = store.Queues.CreateConsumer("queue", null);
+            QueueConsumer consumer = store.Queues.CreateConsumer("queue", new QueueConsumerOptions(), TimeSpan.FromMinutes(1));
             ConsumerPresenceKey key = new(consumer.Context, consumer.KeyLayout.WaitingProcessKeys, publishesClock: false, static () => { });
             await key.WriteAsync(TimeSpan.FromMinutes(1), seenRevision: 1).InPlace();
             key.ReleaseLease(mayHaveKey: true);

@@ -8,13 +8,14 @@ namespace RaftKv.Coordination;
 /// item stays ready, those processes may have crashed. Each further takeover delay then doubles the number of processes that try that item.
 /// </remarks>
 internal sealed class ClaimCandidateSelector(
-    QueueContext context, QueueHeadView view, QueueItemClaimer claimer, ConsumerPresenceKey waiterKey, QueueHandlerPolicy? policy)
+    QueueContext context, QueueHeadView view, QueueItemClaimer claimer, ConsumerPresenceKey waiterKey, QueueItemFilter filter)
 {
     // This many of the waiting processes race for the first item. So one or two crashed processes delay nothing.
     private const int CompetingProcessesMax = 3;
 
     private static readonly TimeSpan UnclaimedItemTakeoverDelay = TimeSpan.FromMilliseconds(125);
 
+    private readonly HashSet<string?> _completingIds = [];
     private (string? Id, long Since) _firstReadyItem;
 
     public async ValueTask<(List<ReadyQueueItem> Items, TimeSpan? TimeUntilTakeover)> SelectAsync(
@@ -24,12 +25,14 @@ internal sealed class ClaimCandidateSelector(
             ? (int)waiterKey.OlderConsumerCount
             : 0;
         int candidateCount = Math.Max(1, consumers.Count * Math.Min(claimer.CandidatesPerConsumer, batchSizeMax));
-        List<ReadyQueueItem> items = await view.FindReadyItemsAsync(
-            olderWaiterCount + candidateCount, batchSizeMax, CreateFilter(consumers)).InPlace();
+        _completingIds.Clear();
+        foreach (ConsumerWaitList.WaitingConsumer consumer in consumers)
+            _completingIds.Add(consumer.Completion?.ItemId);
+        List<ReadyQueueItem> items = await view.FindReadyItemsAsync(olderWaiterCount + candidateCount, batchSizeMax, IsCandidate).InPlace();
         if (view.IsQueuePaused || items.Count == 0)
             return ([], null);
-        if (policy is not null && items.Find(QueueHandlerPolicy.MayHaveCausedCrash) is { } crashSuspectItem)
-            items.RemoveAll(item => item != crashSuspectItem && QueueHandlerPolicy.MayHaveCausedCrash(item));
+        if (items.Find(filter.MayHaveCausedCrash) is { } crashSuspectItem)
+            items.RemoveAll(item => item != crashSuspectItem && filter.MayHaveCausedCrash(item));
         if (olderWaiterCount == 0)
             return (items, null);
         if (_firstReadyItem.Id != items[0].Id)
@@ -41,11 +44,5 @@ internal sealed class ClaimCandidateSelector(
 
     // A watch that lags behind a page read can bring back an item that this process has claimed. A transaction that both completed and claimed that
     // item would write its keys twice, and be rejected.
-    private Func<ReadyQueueItem, bool>? CreateFilter(List<ConsumerWaitList.WaitingConsumer> consumers)
-    {
-        if (policy is null)
-            return null;
-        HashSet<string?> completingIds = [.. consumers.Select(static consumer => consumer.Completion?.ItemId)];
-        return item => !completingIds.Contains(item.Id) && policy.Accepts(item);
-    }
+    private bool IsCandidate(ReadyQueueItem item) => !_completingIds.Contains(item.Id) && filter.Accepts(item);
 }

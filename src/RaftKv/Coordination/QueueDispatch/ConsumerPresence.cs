@@ -3,34 +3,22 @@ using RaftKv.Watch;
 namespace RaftKv.Coordination;
 
 /// <summary>What one process shows to a queue's other consumers, and learns from them. Only the dispatcher's loop changes it.</summary>
-internal sealed class ConsumerPresence
+internal sealed class ConsumerPresence(QueueContext context, QueueKeyLayout keyLayout, bool isHandler, QueueItemFilter filter, Action wakeDispatcher)
 {
-    private readonly QueueKeyLayout _keyLayout;
-    private readonly QueueHandlerPolicy? _policy;
-
-    public ConsumerPresence(QueueContext context, QueueKeyLayout keyLayout, QueueHandlerPolicy? policy, Action wakeDispatcher)
-    {
-        _keyLayout = keyLayout;
-        _policy = policy;
-        WaiterKey = new ConsumerPresenceKey(context, keyLayout.WaitingProcessKeys, publishesClock: policy is null, wakeDispatcher);
-        HandlerKey = new ConsumerPresenceKey(context, keyLayout.HandlerPresenceKeys, publishesClock: true, wakeDispatcher);
-        Clocks = new ConsumerClocks(context, keyLayout, policy is null ? WaiterKey : HandlerKey, isHandler: policy is not null);
-    }
-
     /// <summary>The key that exists while a consumer waits for an item.</summary>
-    public ConsumerPresenceKey WaiterKey { get; }
+    public ConsumerPresenceKey WaiterKey { get; } = new(context, keyLayout.WaitingProcessKeys, publishesClock: !isHandler, wakeDispatcher);
 
     /// <summary>The key of a hosted handler, whether it is busy or not.</summary>
-    public ConsumerPresenceKey HandlerKey { get; }
+    public ConsumerPresenceKey HandlerKey { get; } = new(context, keyLayout.HandlerPresenceKeys, publishesClock: true, wakeDispatcher);
 
-    public ConsumerClocks Clocks { get; }
+    public ConsumerClocks Clocks => field ??= new(context, keyLayout, isHandler ? HandlerKey : WaiterKey, isHandler);
 
     public void OnConsumerChanged(WatchEvent change)
     {
         WaiterKey.UpdateOlderConsumerCount(change);
         Clocks.OnConsumerChanged(change);
-        if (change.Current is null && _keyLayout.HandlerPresenceKeys.FindId(change.Key.Span) is not null)
-            _policy?.OnHandlerLeft();
+        if (change.Current is null && keyLayout.HandlerPresenceKeys.FindId(change.Key.Span) is not null)
+            filter.OnHandlerLeft();
     }
 
     /// <summary>Deletes both keys. It does not fail, because a key that cannot be deleted ends with its lease.</summary>

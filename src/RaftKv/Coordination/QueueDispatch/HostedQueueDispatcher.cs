@@ -3,22 +3,21 @@ using static RaftKv.Coordination.ConsumerWaitList;
 namespace RaftKv.Coordination;
 
 /// <summary>The loop for a hosted handler. It waits for the store after a failure, and runs until it is stopped.</summary>
-internal sealed class HostedQueueDispatcher(QueueContext context, QueueKeyLayout keyLayout, QueueHandlerPolicy policy)
-    : QueueDispatcher(context, keyLayout, policy)
+internal sealed class HostedQueueDispatcher(QueueContext context, QueueKeyLayout keyLayout, QueueConsumerOptions options, TimeSpan timeToLive)
+    : QueueDispatcher(context, keyLayout, options, isHandler: true)
 {
-    private readonly QueueHandlerPolicy _policy = policy;
     private bool _hasFailed;
 
     protected override async ValueTask<TimeSpan?> RunRoundAsync()
     {
-        if (_policy.BatchWindow.ShouldWait(Consumers.Count, View.ItemIndex.ReadyItems.Count, WakeSignal))
+        if (BatchWindow.ShouldWait(Consumers.Count, View.ItemIndex.ReadyItems.Count, WakeSignal))
             return null;
         (List<WaitingConsumer> batch, WaitingConsumer[] expired) = await BeginRoundAsync().InPlace();
-        TimeSpan? timeUntilSkipsEnd = _policy.ExpireUnreadableItemSkips();
+        TimeSpan? timeUntilSkipsEnd = Filter.ExpireUnreadableItemSkips();
         // Even while all slots are busy, the handler stays registered and ends delays.
-        TimeSpan? pause = await ServeAsync(batch, expired, _policy.Options.TimeToLive).InPlace();
+        TimeSpan? pause = await ServeAsync(batch, expired, timeToLive).InPlace();
         if (_hasFailed)
-            _policy.Observer.OnStoreFailure(null);
+            Options.Observer?.OnStoreFailure(null);
         _hasFailed = false;
         return ShorterOf(pause, timeUntilSkipsEnd);
     }
@@ -32,7 +31,7 @@ internal sealed class HostedQueueDispatcher(QueueContext context, QueueKeyLayout
         }
         _hasFailed = true;
         await Context.Probe.WaitUntilAvailableAsync(
-            KeyLayout.PausedKey, StoreProbe.RetryInterval, () => _policy.Observer.OnStoreFailure(failure), Stopping).InPlace();
+            KeyLayout.PausedKey, StoreProbe.RetryInterval, () => Options.Observer?.OnStoreFailure(failure), Stopping).InPlace();
         return true;
     }
 }

@@ -3,7 +3,8 @@ using static RaftKv.Coordination.ConsumerWaitList;
 namespace RaftKv.Coordination;
 
 /// <summary>The loop for calls of <see cref="Queues.TakeAsync"/>. It passes failures to the callers, and ends when it is idle.</summary>
-internal sealed class OnDemandQueueDispatcher(QueueContext context, QueueKeyLayout keyLayout) : QueueDispatcher(context, keyLayout, policy: null)
+internal sealed class OnDemandQueueDispatcher(QueueContext context, QueueKeyLayout keyLayout)
+    : QueueDispatcher(context, keyLayout, new QueueConsumerOptions(), isHandler: false)
 {
     // Following this many changes costs about as much as starting a new loop.
     private const int RestartCostInChanges = 32;

@@ -13,7 +13,6 @@ internal abstract class QueueDispatcher
 {
     private const int ClaimBatchSizeMax = 32;
 
-    private readonly QueueHandlerPolicy? _policy;
     private readonly ConsumerPresence _presence;
     private readonly QueueItemClaimer _claimer;
     private readonly ClaimCandidateSelector _selector;
@@ -24,21 +23,20 @@ internal abstract class QueueDispatcher
     private int _claimBatchSizeMax = ClaimBatchSizeMax;
     private bool _isViewStale;
 
-    protected QueueDispatcher(QueueContext context, QueueKeyLayout keyLayout, QueueHandlerPolicy? policy)
+    protected QueueDispatcher(QueueContext context, QueueKeyLayout keyLayout, QueueConsumerOptions options, bool isHandler)
     {
         Context = context;
         KeyLayout = keyLayout;
-        _policy = policy;
+        Options = options;
+        Filter = new QueueItemFilter(context.TimeProvider, suspectsCrashes: options.DelayAfterCrash is not null);
+        BatchWindow = new ClaimBatchWindow(context.TimeProvider);
         WakeSignal = new WakeSignal(context.Store, context.TimeProvider);
         Consumers = new ConsumerWaitList(context.Store, WakeSignal.Set);
-        _presence = new ConsumerPresence(context, keyLayout, policy, WakeSignal.Set);
+        _presence = new ConsumerPresence(context, keyLayout, isHandler, Filter, WakeSignal.Set);
         View = new QueueHeadView(context, keyLayout, WakeSignal, _presence.OnConsumerChanged);
-        Resolver = new UnfinishedAttemptResolver(context, keyLayout, OnItemReturned)
-        {
-            OnUncounting = policy is null ? null : policy.Observer.OnUncounting,
-        };
-        _claimer = new QueueItemClaimer(context, keyLayout, View, Resolver, policy);
-        _selector = new ClaimCandidateSelector(context, View, _claimer, _presence.WaiterKey, policy);
+        Resolver = new UnfinishedAttemptResolver(context, keyLayout, OnItemReturned, (id, attempt) => options.Observer?.OnUncounting(id, attempt));
+        _claimer = new QueueItemClaimer(context, keyLayout, View, Resolver, options);
+        _selector = new ClaimCandidateSelector(context, View, _claimer, _presence.WaiterKey, Filter);
         _delayedItemReleaser = new DelayedItemReleaser(context, keyLayout, View, _presence.Clocks);
         _timeoutChecker = new ConsumerTimeoutChecker(context, keyLayout, View, Consumers, _presence.WaiterKey);
     }
@@ -50,9 +48,17 @@ internal abstract class QueueDispatcher
 
     public UnfinishedAttemptResolver Resolver { get; }
 
-    protected QueueContext Context { get; }
+    public QueueContext Context { get; }
 
-    protected QueueKeyLayout KeyLayout { get; }
+    public QueueKeyLayout KeyLayout { get; }
+
+    public QueueConsumerOptions Options { get; }
+
+    public QueueItemFilter Filter { get; }
+
+    public ClaimBatchWindow BatchWindow { get; }
+
+    public bool ExceedsLimitsIfMerged => _claimer.ExceedsLimitsIfMerged;
 
     protected QueueHeadView View { get; }
 
@@ -82,7 +88,7 @@ internal abstract class QueueDispatcher
         WakeSignal.Set();
     }
 
-    /// <summary>Runs the loop. It does not fail, because it passes every failure to the waiting consumers, or to the policy's observer.</summary>
+    /// <summary>Runs the loop. It does not fail, because it passes every failure to the waiting consumers, or to the observer.</summary>
     public async Task RunAsync()
     {
         StoreEnvironment.EnterSharingScope(Context.Store);
@@ -201,9 +207,8 @@ internal abstract class QueueDispatcher
             claimedItems = await _claimer.ClaimAsync(
                 items[..Math.Min(items.Count, consumerBatch.Count * _claimer.CandidatesPerConsumer)], consumerBatch.Count,
                 presenceKeyToDelete, completions).InPlace();
-            if (_policy is not null)
-                claimedItems?.ForEach(_policy.TrackClaimIfCrashSuspect);
-            _policy?.BatchWindow.Open(Math.Min(Consumers.Count, _claimBatchSizeMax));
+            claimedItems?.ForEach(Filter.TrackClaimIfCrashSuspect);
+            BatchWindow.Open(Math.Min(Consumers.Count, _claimBatchSizeMax));
         }
         finally
         {

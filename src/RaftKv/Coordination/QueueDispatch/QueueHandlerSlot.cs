@@ -6,10 +6,10 @@ namespace RaftKv.Coordination;
 /// <summary>Takes and completes the items of one of a hosted handler's slots, one item after another. Not thread-safe.</summary>
 /// <remarks>In the plain case, a completion travels with the slot's next claim. In any doubt it goes alone (docs/internals/queues.md).</remarks>
 /// <param name="consumer">The handler's consumer.</param>
-/// <param name="policy">The handler's policy.</param>
+/// <param name="options">The handler's options.</param>
 /// <param name="isOnlySlot">Whether the next item must not start before this one is completed.</param>
 /// <param name="stoppingToken">Stops the taking of items.</param>
-internal sealed class QueueHandlerSlot(QueueConsumer consumer, QueueHandlerPolicy policy, bool isOnlySlot, CancellationToken stoppingToken)
+internal sealed class QueueHandlerSlot(QueueConsumer consumer, TakeOptions options, bool isOnlySlot, CancellationToken stoppingToken)
 {
     private Task<QueueItem?>? _nextItemTask;
 
@@ -30,9 +30,9 @@ internal sealed class QueueHandlerSlot(QueueConsumer consumer, QueueHandlerPolic
     public Task<bool> TryCompleteAsync(QueueItem item, Transaction writes, TimeSpan runTime)
     {
         // While a crash suspect is held, a claim would pass over the next suspect.
-        bool merges = writes is { Compares.Count: 0, Success.Count: 0 } && !HasRequestedItem && !policy.HoldsCrashSuspect
-            && !policy.ExceedsLimitsIfMerged && IsStoreReadyToMerge;
-        policy.BatchWindow.RecordRun(runTime, merges);
+        bool merges = writes is { Compares.Count: 0, Success.Count: 0 } && !HasRequestedItem && !consumer.Dispatcher.Filter.HoldsCrashSuspect
+            && !consumer.Dispatcher.ExceedsLimitsIfMerged && IsStoreReadyToMerge;
+        consumer.Dispatcher.BatchWindow.RecordRun(runTime, merges);
         Transaction completion = item.BuildCompletion(writes);
         if (merges)
             return MergeOrSendAloneAsync(item, completion);
@@ -72,8 +72,8 @@ internal sealed class QueueHandlerSlot(QueueConsumer consumer, QueueHandlerPolic
         TraceSuppressor.Suppress();
         try
         {
-            WaitDeadline deadline = new(consumer.Context.TimeProvider, policy.Options.WaitTimeout);
-            return (await consumer.TakeAsync(policy.Options, deadline, completion, stoppingToken).InPlace()).Item;
+            WaitDeadline deadline = new(consumer.Context.TimeProvider, options.WaitTimeout);
+            return (await consumer.TakeAsync(options, deadline, completion, stoppingToken).InPlace()).Item;
         }
         finally
         {

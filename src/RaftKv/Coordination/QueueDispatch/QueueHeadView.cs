@@ -110,7 +110,7 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
     }
 
     /// <summary>Returns the first ready items that a filter accepts, with their attempts.</summary>
-    public async ValueTask<List<ReadyQueueItem>> FindReadyItemsAsync(int count, int batchSizeMax, Func<ReadyQueueItem, bool>? itemFilter)
+    public async ValueTask<List<ReadyQueueItem>> FindReadyItemsAsync(int count, int batchSizeMax, Func<ReadyQueueItem, bool> itemFilter)
     {
         while (true)
         {
@@ -119,7 +119,7 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
             {
                 if (readyItems.Count == count || string.CompareOrdinal(item.SortKey, _firstUnreadId) >= 0)
                     break;
-                if (itemFilter?.Invoke(item) != false)
+                if (itemFilter(item))
                     readyItems.Add(item);
             }
             if (readyItems.Exists(static item => item.Attempts is null))

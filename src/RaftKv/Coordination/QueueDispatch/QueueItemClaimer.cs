@@ -8,13 +8,13 @@ namespace RaftKv.Coordination;
 /// The consumers thereby get the first items that are still ready, without another round trip.
 /// </remarks>
 internal sealed class QueueItemClaimer(
-    QueueContext context, QueueKeyLayout keyLayout, QueueHeadView view, UnfinishedAttemptResolver resolver, QueueHandlerPolicy? policy)
+    QueueContext context, QueueKeyLayout keyLayout, QueueHeadView view, UnfinishedAttemptResolver resolver, QueueConsumerOptions options)
 {
     private const int CandidatesPerConsumerMax = 8;
 
     // The leases for the next transaction. Those of consumers that get no item are kept for another try.
     private readonly List<HeldLease> _spareLeases = [];
-    private readonly string _replicaName = policy?.ReplicaName ?? (StoreEnvironment.EmbeddedStoreOf(context.Store) is { } member
+    private readonly string _replicaName = options.ReplicaName ?? (StoreEnvironment.EmbeddedStoreOf(context.Store) is { } member
         ? $"member {member.Status.NodeId.Value}"
         : $"{Environment.MachineName}/{Environment.ProcessId}");
 
@@ -25,6 +25,9 @@ internal sealed class QueueItemClaimer(
 
     /// <summary>Whether the last transaction has lost every item to other processes, although it had the most alternatives.</summary>
     public bool IsHighlyContended { get; private set; }
+
+    /// <summary>Whether the store has rejected a claim with completions as too large. All later completions go alone.</summary>
+    public bool ExceedsLimitsIfMerged { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
     public static bool IsTooLarge(InvalidRequestException error) => error.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge;
 
@@ -58,16 +61,16 @@ internal sealed class QueueItemClaimer(
     {
         DeliveryAttemptRecord record = new(item.Attempts!.Value.Count, item.Attempts.Value.Reason ?? DeliveryAttemptRecord.UnfinishedAttemptReason);
         bool isExhausted = record.Count >= attemptsMax;
-        TimeSpan? delay = IsCrashSuspected(item) ? policy!.DelayAfterCrash(isExhausted ? 1 : record.Count) : null;
+        TimeSpan? delay = IsCrashSuspected(item) ? options.DelayAfterCrash!(isExhausted ? 1 : record.Count) : null;
         Operation[] writes = delay is null
             ? keyLayout.OperationsToDeadLetterItem(item.Id, record, context.Now)
             : [keyLayout.OperationToStoreAttempts(item.Id, record), keyLayout.OperationToDelayItem(item.Id, context.Now, delay.Value)];
         if (await context.Store.TryCommitAsync(new Transaction(ItemStillReadyConditions(item), writes, [])).InPlace() is { Succeeded: false })
             return;
         if (delay is null)
-            policy?.Observer.OnDeadLettered(item.Id, record);
+            options.Observer?.OnDeadLettered(item.Id, record);
         else if (!isExhausted)
-            policy!.Observer.OnDelayedAfterCrash(item.Id, record.Count, delay.Value);
+            options.Observer?.OnDelayedAfterCrash(item.Id, record.Count, delay.Value);
     }
 
     /// <param name="items">The items to try, at least one for each consumer.</param>
@@ -95,7 +98,7 @@ internal sealed class QueueItemClaimer(
         catch (InvalidRequestException error) when (completions.Length > 0 && IsTooLarge(error))
         {
             // The claim alone may fit, so the batches keep their size.
-            policy!.ExceedsLimitsIfMerged = true;
+            ExceedsLimitsIfMerged = true;
             return [];
         }
         catch (Exception error) when (error is not (InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace }))
@@ -125,7 +128,7 @@ internal sealed class QueueItemClaimer(
     {
         DateTimeOffset now = context.Now;
         byte[] encodedClaim = new QueueItemClaimRecord(
-            QueueItemState.Running, now, now + (policy?.AttemptTimeout ?? QueueHandlerPolicy.AttemptOverdueThreshold), _replicaName).Encode();
+            QueueItemState.Running, now, now + (options.AttemptTimeout ?? QueueConsumerOptions.AttemptOverdueThreshold), _replicaName).Encode();
         Operation[] claimChains = new Operation[consumerCount];
         for (int i = 0; i < consumerCount; i++)
         {
@@ -151,7 +154,7 @@ internal sealed class QueueItemClaimer(
         }
     }
 
-    private bool IsCrashSuspected(ReadyQueueItem item) => policy is not null && item.Attempts is { IsUnfinished: true };
+    private bool IsCrashSuspected(ReadyQueueItem item) => options.DelayAfterCrash is not null && item.Attempts is { IsUnfinished: true };
 
     // For each consumer, the index of its item. The index is past the last item if the consumer has got none.
     private static (int Index, long Revision)[] ClaimOutcomesOf(TransactionResult result, int consumerCount) =>

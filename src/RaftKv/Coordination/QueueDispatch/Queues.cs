@@ -236,7 +236,7 @@ public sealed class Queues
         {
             if (!_consumers.TryGetValue(consumerKey, out QueueConsumer? consumer))
             {
-                if (!_consumers.TryAdd(consumerKey, consumer = CreateConsumer(name, policy: null)))
+                if (!_consumers.TryAdd(consumerKey, consumer = new(new OnDemandQueueDispatcher(_consumerContexts.Current, new(name)))))
                     continue;
                 _ = RunDispatcherAsync(consumerKey, consumer);
             }
@@ -355,9 +355,9 @@ public sealed class Queues
     internal ValueTask<QueueConsumerActivity> GetActivityAsync(string name, CancellationToken cancellationToken = default) =>
         CreateInspector(name).GetActivityAsync(cancellationToken);
 
-    /// <summary>Creates a consumer, whose dispatcher the caller must run.</summary>
-    internal QueueConsumer CreateConsumer(string name, QueueHandlerPolicy? policy) =>
-        new(_consumerContexts.Current, new QueueKeyLayout(name), policy);
+    /// <summary>Creates a hosted handler's consumer, whose dispatcher the caller must run.</summary>
+    internal QueueConsumer CreateConsumer(string name, QueueConsumerOptions options, TimeSpan timeToLive) =>
+        new(new HostedQueueDispatcher(_consumerContexts.Current, new QueueKeyLayout(name), options, timeToLive));
 
     // The last producer is reused, so that the waiting calls of an import do not each keep the queue's keys.
     private QueueProducer ProducerFor(string name) =>

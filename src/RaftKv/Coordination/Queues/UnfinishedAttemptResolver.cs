@@ -14,15 +14,14 @@ namespace RaftKv.Coordination;
 /// <param name="context">The store.</param>
 /// <param name="keyLayout">The queue.</param>
 /// <param name="onReady">Called with the ID of an item that this process has made ready.</param>
-internal sealed class UnfinishedAttemptResolver(QueueContext context, QueueKeyLayout keyLayout, Action<string> onReady)
+/// <param name="onUncounting">Called with an item's ID and the number of its attempt, before that attempt is taken back.</param>
+internal sealed class UnfinishedAttemptResolver(
+    QueueContext context, QueueKeyLayout keyLayout, Action<string> onReady, Action<string, int> onUncounting)
 {
     // After so long, other consumers have retried the item.
     private static readonly TimeSpan RetryTimeMax = TimeSpan.FromHours(1);
 
     public Action<string> OnReady => onReady;
-
-    /// <summary>Called with an item's ID and the number of its attempt, before that attempt is taken back.</summary>
-    public Action<string, int>? OnUncounting { get; init; }
 
     /// <summary>Ends a claim, and stores a record in place of its attempt.</summary>
     /// <returns>The outcome of the release, and a task that completes when the record is stored or cannot be. The task does not fail.</returns>
@@ -107,7 +106,7 @@ internal sealed class UnfinishedAttemptResolver(QueueContext context, QueueKeyLa
             if (stored.Count != attempt || !isUnresolved || (isDead && record.Count == attempt))
                 return;
             if (record.Count < attempt)
-                OnUncounting?.Invoke(id, attempt);
+                onUncounting(id, attempt);
             Transaction correction = Transaction
                 .When([.. keys.Zip(pairs, static (key, pair) => Compare.ModRevision(key).Equal(pair?.ModRevision ?? 0))])
                 .Then(Operation.Delete(keys[0]), keyLayout.OperationToStoreAttempts(id, record), Operation.Delete(keys[2]));

@@ -1,12 +1,8 @@
 namespace RaftKv.Coordination;
 
-/// <summary>What a hosted handler adds to a plain consumer: its description, and the items that it does not take now. It is thread-safe.</summary>
-/// <param name="timeProvider">The clock for timers.</param>
-internal sealed class QueueHandlerPolicy(TimeProvider timeProvider)
+/// <summary>The ready items that a dispatcher does not take now. It is thread-safe.</summary>
+internal sealed class QueueItemFilter(TimeProvider timeProvider, bool suspectsCrashes)
 {
-    /// <summary>How long an attempt without a timeout may run before it is reported.</summary>
-    public static readonly TimeSpan AttemptOverdueThreshold = TimeSpan.FromMinutes(15);
-
     // When a replica leaves, the unreadable items are tried again, because nobody may be left who can read them. The replica gets time to restart.
     private static readonly TimeSpan RestartGracePeriod = TimeSpan.FromSeconds(30);
 
@@ -18,26 +14,10 @@ internal sealed class QueueHandlerPolicy(TimeProvider timeProvider)
     private WaitDeadline? _unreadableRetryDeadline;
     private volatile WaitQueueEntry? _crashSuspectClaim;
 
-    public required TakeOptions Options { get; init; }
-
-    public required string ReplicaName { get; init; }
-
-    public required TimeSpan? AttemptTimeout { get; init; }
-
-    /// <summary>For how long an item is delayed after the attempt with the given number has not finished.</summary>
-    public required Func<int, TimeSpan> DelayAfterCrash { get; init; }
-
-    public required IQueueDispatchObserver Observer { get; init; }
-
-    public ClaimBatchWindow BatchWindow { get; } = new(timeProvider);
-
-    /// <summary>Whether the store has rejected a claim with completions as too large. All later completions go alone.</summary>
-    public bool ExceedsLimitsIfMerged { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
-
     public bool HoldsCrashSuspect => _crashSuspectClaim is { ReleasedTask.IsCompleted: false };
 
     /// <summary>Whether an item may have crashed a process. Such items run one at a time, so that a second crash does not affect the rest.</summary>
-    public static bool MayHaveCausedCrash(ReadyQueueItem item) => item.Attempts?.Reason == DeliveryAttemptRecord.UnfinishedAttemptReason;
+    public bool MayHaveCausedCrash(ReadyQueueItem item) => suspectsCrashes && item.Attempts?.Reason == DeliveryAttemptRecord.UnfinishedAttemptReason;
 
     public bool Accepts(ReadyQueueItem item)
     {

@@ -1,0 +1,15 @@
+namespace RaftKv.Coordination;
+
+/// <summary>How a dispatcher claims items. The defaults are those of <see cref="Queues.TakeAsync"/>.</summary>
+/// <param name="ReplicaName">The name in claims. By default, it identifies the member or the process.</param>
+/// <param name="AttemptTimeout">How long an attempt may run.</param>
+/// <param name="DelayAfterCrash">The delay after the attempt with a given number has not finished. Without one, no crash is suspected.</param>
+/// <param name="Observer">Receives what happens without a delivery.</param>
+/// <param name="ReadsTraceContext">Whether an item continues the trace of its producer.</param>
+internal sealed record QueueConsumerOptions(
+    string? ReplicaName = null, TimeSpan? AttemptTimeout = null, Func<int, TimeSpan>? DelayAfterCrash = null, IQueueDispatchObserver? Observer = null,
+    bool ReadsTraceContext = false)
+{
+    /// <summary>How long an attempt without a timeout may run before it is reported.</summary>
+    public static readonly TimeSpan AttemptOverdueThreshold = TimeSpan.FromMinutes(15);
+}
