@@ -35,6 +35,12 @@ public static class MachineFiles
         ArgumentNullException.ThrowIfNull(directory);
         ArgumentNullException.ThrowIfNull(open);
         ArgumentNullException.ThrowIfNull(setAside);
+        // A former witness's state machine without snapshots can start over only while it is closed.
+        if (store.Replacement.IsSetAside)
+        {
+            using IStorageDirectory stateFolder = directory();
+            SetAside(stateFolder);
+        }
         try
         {
             return Open(directory(), open);
