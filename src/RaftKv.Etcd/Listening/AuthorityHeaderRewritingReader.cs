@@ -1,46 +1,41 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using System.Runtime.InteropServices;
+using System.Runtime.CompilerServices;
 
 namespace RaftKv.Etcd.Listening;
 
-/// <summary>
-/// Applies <see cref="AuthorityHeaderRewriter"/> to an HTTP/2 connection's input. If the first request has a valid host, all later input passes
-/// through unchanged.
-/// </summary>
+/// <summary>Applies <see cref="AuthorityHeaderRewriter"/> to the input of a connection that speaks HTTP/2. Other input passes unchanged.</summary>
+/// <remarks>
+/// The inner reader's buffer begins with the bytes that are cleared for the caller. The frames of one header block may follow, which are held back
+/// until the block is complete. If it needs a repair, the caller gets new frames instead. It must consume all complete frames, as Kestrel does.
+/// </remarks>
 internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeReader
 {
-    private const int FrameHeaderBytes = 9;
-    private const byte HeadersFrameType = 1;
-    private const byte PaddedFlag = 0x08;
-    private const byte PriorityFlag = 0x20;
+    // Kestrel closes a connection before its headers reach this size, unless the application has raised the limit.
+    private const int HeldBytesMax = 128 * 1024;
 
+    // Null until the preface has arrived.
+    private AuthorityHeaderRewriter? _rewriter;
     private bool _isPassThrough;
-    private bool _isPrefaceRead;
-    private bool _isRepairing;
-    private ReadOnlySequence<byte> _bufferGivenToCaller;
 
-    // The number of bytes, from the start of the buffer, that were inspected and may be passed on. It exceeds the buffer's length while the rest of a
-    // frame other than HEADERS is still arriving.
-    private long _inspectedBytes;
+    // This exceeds the buffer's length while the rest of a frame without headers is still arriving.
+    private long _clearedBytes;
+    private int _heldBytes;
+    private ReadOnlySequence<byte> _replacement;
+    private ReadOnlySequence<byte> _buffer;
 
     private static ReadOnlySpan<byte> Http2Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
-    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
-    {
-        while (true)
-        {
-            ReadResult readResult = await inner.ReadAsync(cancellationToken).ConfigureAwait(false);
-            if (TryForwardInspectedBytes(readResult, out ReadResult forwardedResult))
-                return forwardedResult;
-        }
-    }
+    private bool IsReplacementNext => _clearedBytes == 0 && !_replacement.IsEmpty;
+
+    public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default) =>
+        _isPassThrough ? inner.ReadAsync(cancellationToken) : ReadAndInspectAsync(cancellationToken);
 
     public override bool TryRead(out ReadResult result)
     {
         while (inner.TryRead(out ReadResult readResult))
         {
-            if (TryForwardInspectedBytes(readResult, out result))
+            if (TryForward(readResult, out result))
                 return true;
         }
         result = default;
@@ -51,8 +46,15 @@ internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeRea
 
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
+        if (IsReplacementNext)
+        {
+            _replacement = _replacement.Slice(consumed);
+            inner.AdvanceTo(_buffer.GetPosition(_replacement.IsEmpty ? _heldBytes : 0));
+            _heldBytes = _replacement.IsEmpty ? 0 : _heldBytes;
+            return;
+        }
         if (!_isPassThrough)
-            _inspectedBytes -= _bufferGivenToCaller.Slice(0, consumed).Length;
+            _clearedBytes -= _buffer.Slice(0, consumed).Length;
         inner.AdvanceTo(consumed, examined);
     }
 
@@ -62,70 +64,75 @@ internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeRea
 
     public override ValueTask CompleteAsync(Exception? exception = null) => inner.CompleteAsync(exception);
 
-    // Returns false if nothing can be passed on yet. The buffer has then been returned to the inner reader.
-    private bool TryForwardInspectedBytes(ReadResult readResult, out ReadResult forwardedResult)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<ReadResult> ReadAndInspectAsync(CancellationToken cancellationToken)
     {
-        forwardedResult = readResult;
-        if (_isPassThrough)
-            return true;
-        InspectFrames(readResult.Buffer);
-        if (_isPassThrough || readResult.IsCompleted || readResult.IsCanceled)
+        while (true)
         {
-            _bufferGivenToCaller = readResult.Buffer;
-            return true;
+            ReadResult readResult = await inner.ReadAsync(cancellationToken).ConfigureAwait(false);
+            if (TryForward(readResult, out ReadResult forwardedResult))
+                return forwardedResult;
         }
-        _bufferGivenToCaller = readResult.Buffer.Slice(0, Math.Min(_inspectedBytes, readResult.Buffer.Length));
-        forwardedResult = new ReadResult(_bufferGivenToCaller, readResult.IsCanceled, readResult.IsCompleted);
-        if (!_bufferGivenToCaller.IsEmpty)
+    }
+
+    // Returns false if nothing can be passed on yet. The buffer has then been returned to the inner reader.
+    private bool TryForward(ReadResult readResult, out ReadResult forwardedResult)
+    {
+        _buffer = readResult.Buffer;
+        if (!_isPassThrough && _rewriter is null)
+            InspectPreface();
+        if (_rewriter is not null)
+            InspectFrames(_rewriter);
+        // What is still held back at the end of the input will never be complete.
+        _isPassThrough |= readResult.IsCompleted && _replacement.IsEmpty;
+        forwardedResult = _isPassThrough ? readResult : new ReadResult(
+            IsReplacementNext ? _replacement : _buffer.Slice(0, Math.Min(_clearedBytes, _buffer.Length)), readResult.IsCanceled, isCompleted: false);
+        if (_isPassThrough || readResult.IsCanceled || !forwardedResult.Buffer.IsEmpty)
             return true;
-        inner.AdvanceTo(readResult.Buffer.Start, readResult.Buffer.End);
+        inner.AdvanceTo(_buffer.Start, _buffer.End);
         return false;
     }
 
-    private void InspectFrames(ReadOnlySequence<byte> buffer)
+    private void InspectPreface()
     {
-        if (!_isPrefaceRead)
+        byte[] start = _buffer.Slice(0, Math.Min(_buffer.Length, Http2Preface.Length)).ToArray();
+        _isPassThrough = !Http2Preface.StartsWith(start);
+        if (!_isPassThrough && start.Length == Http2Preface.Length)
+            (_rewriter, _clearedBytes) = (new AuthorityHeaderRewriter(), start.Length);
+    }
+
+    private void InspectFrames(AuthorityHeaderRewriter rewriter)
+    {
+        Span<byte> header = stackalloc byte[Http2Frame.HeaderBytes];
+        SequenceReader<byte> reader = new(_buffer);
+        reader.Advance(Math.Min(_clearedBytes + _heldBytes, reader.Remaining));
+        while (!_isPassThrough && _replacement.IsEmpty && reader.TryCopyTo(header))
         {
-            if (buffer.Length < Http2Preface.Length)
-                return;
-            _isPrefaceRead = true;
-            _isPassThrough = !buffer.Slice(0, Http2Preface.Length).ToArray().AsSpan().SequenceEqual(Http2Preface);
-            _inspectedBytes = Http2Preface.Length;
-        }
-        Span<byte> header = stackalloc byte[FrameHeaderBytes];
-        while (!_isPassThrough && buffer.Length - _inspectedBytes >= FrameHeaderBytes)
-        {
-            buffer.Slice(_inspectedBytes, FrameHeaderBytes).CopyTo(header);
-            int payloadLength = (header[0] << 16) | (header[1] << 8) | header[2];
-            if (header[3] == HeadersFrameType)
+            Http2Frame frame = Http2Frame.Parse(header);
+            if (_heldBytes == 0 && frame.Type != Http2Frame.HeadersType)
             {
-                // Hold back a HEADERS frame until it is complete.
-                if (buffer.Length - _inspectedBytes - FrameHeaderBytes < payloadLength)
-                    return;
-                // Keep repairing after the first request. Later requests refer to its host by index, but send the host again once HPACK has evicted
-                // it.
-                _isRepairing |= TryRepairHeadersFrame(buffer.Slice(_inspectedBytes + FrameHeaderBytes, payloadLength), header[4]);
-                _isPassThrough = !_isRepairing;
+                _clearedBytes += frame.TotalBytes;
+                reader.Advance(Math.Min(frame.TotalBytes, reader.Remaining));
+                continue;
             }
-            _inspectedBytes += FrameHeaderBytes + payloadLength;
+            // Leave it to Kestrel to refuse a block that is too large or is interrupted.
+            _isPassThrough = _heldBytes + frame.TotalBytes > HeldBytesMax || (_heldBytes > 0 && frame.Type != Http2Frame.ContinuationType);
+            if (_isPassThrough || reader.Remaining < frame.TotalBytes)
+                return;
+            ReadOnlySpan<byte> unread = reader.UnreadSpan;
+            bool isContiguous = _heldBytes == 0 && unread.Length >= frame.TotalBytes;
+            _heldBytes += frame.TotalBytes;
+            reader.Advance(frame.TotalBytes);
+            if (frame.EndsHeaders)
+                ClearOrReplaceHeldFrames(rewriter, isContiguous ? unread[.._heldBytes] : _buffer.Slice(_clearedBytes, _heldBytes).ToArray());
         }
     }
 
-    private static bool TryRepairHeadersFrame(ReadOnlySequence<byte> frame, byte flags)
+    private void ClearOrReplaceHeldFrames(AuthorityHeaderRewriter rewriter, ReadOnlySpan<byte> frames)
     {
-        int blockOffset = ((flags & PaddedFlag) != 0 ? 1 : 0) + ((flags & PriorityFlag) != 0 ? 5 : 0);
-        if (blockOffset > frame.Length)
-            return false;
-        byte[] headerBlock = frame.Slice(blockOffset).ToArray();
-        if (!AuthorityHeaderRewriter.TryRepair(headerBlock))
-            return false;
-        // Writing in place is safe: only this connection uses the buffers, and nothing else has read them yet.
-        int offset = 0;
-        foreach (ReadOnlyMemory<byte> part in frame.Slice(blockOffset))
-        {
-            headerBlock.AsSpan(offset, part.Length).CopyTo(MemoryMarshal.AsMemory(part).Span);
-            offset += part.Length;
-        }
-        return true;
+        if (rewriter.Repair(Http2Frame.JoinHeaderBlock(frames)) is { } repairedBlock)
+            _replacement = new ReadOnlySequence<byte>(Http2Frame.ReplaceHeaderBlock(frames, repairedBlock));
+        else
+            (_clearedBytes, _heldBytes) = (_clearedBytes + _heldBytes, 0);
     }
 }
