@@ -26,7 +26,13 @@ public static class EtcdDirectoryWriter
     /// <exception cref="EtcdFileException">The directory is not empty.</exception>
     public static void Write(
         string dataDirectory, ulong clusterId, ulong self, IReadOnlyList<EtcdMemberInfo> members, EtcdContent content,
-        Action<long, long>? progress = null)
+        Action<long, long>? progress = null) =>
+        Write(dataDirectory, clusterId, self, members, content, term: 1, progress);
+
+    /// <summary>Writes the directory of a member whose first election follows the given term. Its entries always have term 1.</summary>
+    internal static void Write(
+        string dataDirectory, ulong clusterId, ulong self, IReadOnlyList<EtcdMemberInfo> members, EtcdContent content, ulong term,
+        Action<long, long>? progress)
     {
         ArgumentNullException.ThrowIfNull(members);
         RequireEmpty(dataDirectory);
@@ -46,7 +52,7 @@ public static class EtcdDirectoryWriter
         }
         using (FileStream file = OwnerOnlyFiles.Create(Path.Combine(walFolder, EtcdLogWriter.FirstSegmentName)))
         {
-            WriteLog(new EtcdLogWriter(file), clusterId, self, [.. members.OrderBy(member => member.Id)]);
+            WriteLog(new EtcdLogWriter(file), clusterId, self, [.. members.OrderBy(member => member.Id)], term);
             OwnerOnlyFiles.Flush(file);
         }
         OwnerOnlyFiles.FlushDirectory(snapFolder);
@@ -70,9 +76,8 @@ public static class EtcdDirectoryWriter
     {
         string memberFolder = Path.Combine(dataDirectory, EtcdDirectory.MemberFolder);
         string[] logs = [.. new[] { Path.Combine(memberFolder, "wal"), walDirectory }.OfType<string>().Where(EtcdLog.Exists)];
-        // etcd's first election is in term 2.
         if (logs.Length == 0 || UnfinishedDirectories.ListContent(memberFolder).Any(static name => name is not ("snap" or "wal"))
-            || logs.Any(static log => EtcdLog.Read(log, static _ => false).State.Term > 1))
+            || logs.Any(static log => EtcdLog.Read(log, static _ => false).HasSeenElection))
             return;
         if (PathProbe.DirectoryExists(memberFolder))
         {
@@ -84,7 +89,7 @@ public static class EtcdDirectoryWriter
             RetryingFileOperations.Delete(Path.Combine(walDirectory, EtcdLogWriter.FirstSegmentName));
     }
 
-    private static void WriteLog(EtcdLogWriter logWriter, ulong clusterId, ulong ownMemberId, EtcdMemberInfo[] members)
+    private static void WriteLog(EtcdLogWriter logWriter, ulong clusterId, ulong ownMemberId, EtcdMemberInfo[] members, ulong term)
     {
         logWriter.WriteHeader(ownMemberId, clusterId);
         for (int index = 0; index < members.Length; index++)
@@ -94,6 +99,6 @@ public static class EtcdDirectoryWriter
                 .WriteBytes(4, EtcdMemberSerializer.Serialize(members[index] with { ClientUrls = [] }));
             logWriter.Write(new EtcdLogEntry(1, (ulong)index + 1, true, confChange.ToArray()));
         }
-        logWriter.Write(new HardState(1, members.First(member => !member.IsLearner).Id, (ulong)members.Length));
+        logWriter.Write(new HardState(Math.Max(1, term), members.First(member => !member.IsLearner).Id, (ulong)members.Length));
     }
 }

@@ -20,12 +20,17 @@ public static class EtcdFolders
     /// <returns>The directories.</returns>
     /// <exception cref="EtcdFileException">A directory is not empty.</exception>
     public static IReadOnlyList<string> Write(
-        string folder, ulong clusterId, IReadOnlyList<EtcdMemberInfo> members, EtcdContent content, Action<long, long>? progress = null)
+        string folder, ulong clusterId, IReadOnlyList<EtcdMemberInfo> members, EtcdContent content, Action<long, long>? progress = null) =>
+        Write(folder, clusterId, members, content, term: 1, progress);
+
+    /// <summary>Writes the directories of a cluster that has reached a term. Clients such as Patroni refuse a member whose term has fallen.</summary>
+    internal static IReadOnlyList<string> Write(
+        string folder, ulong clusterId, IReadOnlyList<EtcdMemberInfo> members, EtcdContent content, ulong term, Action<long, long>? progress)
     {
         ArgumentNullException.ThrowIfNull(members);
         if (members is [var soleMember])
         {
-            EtcdDirectoryWriter.Write(folder, clusterId, soleMember.Id, members, content, progress);
+            EtcdDirectoryWriter.Write(folder, clusterId, soleMember.Id, members, content, term, progress);
             return [folder];
         }
         string[] directories = [.. members.Select(member => Path.Combine(folder, FolderName(member)))];
@@ -33,7 +38,7 @@ public static class EtcdFolders
             folder, directories, static directory => EtcdDirectoryWriter.RevertIfUnused(directory, null), EtcdDirectoryWriter.RequireEmpty, () =>
             {
                 foreach ((EtcdMemberInfo member, string directory) in members.Zip(directories))
-                    EtcdDirectoryWriter.Write(directory, clusterId, member.Id, members, content, progress);
+                    EtcdDirectoryWriter.Write(directory, clusterId, member.Id, members, content, term, progress);
             });
         return directories;
     }

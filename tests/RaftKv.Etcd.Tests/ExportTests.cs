@@ -1,8 +1,11 @@
+using System.Text.Json.Nodes;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Net.Client;
 using RaftKv.Cli;
+using RaftKv.Cli.Takeover;
 using RaftKv.Etcd.Tests.Support;
+using RaftKv.EtcdFiles;
 using RaftKv.EtcdSamples;
 
 namespace RaftKv.Etcd.Tests;
@@ -29,6 +32,49 @@ public sealed class ExportTests
         await using TestServer etcd = (await TestServer.StartEtcdAsync($"--data-dir={target}"))!;
         await ExpectedState.RequireAsync(etcd, sample);
         Assert.Equal("OK\n", await Etcdctl.RunAsync(etcd, $"put after 1 {string.Join(' ', Root(sample))}"));
+    }
+
+    // Patroni refuses a member whose term is below one that it has seen in the same cluster.
+    [Theory, External]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_term_does_not_fall_when_etcd_starts_on_an_export(bool isRunning)
+    {
+        string etcd = Programs.Require("etcd");
+        using TemporaryFolder folder = new();
+        Seat seat = new(folder.Path, "a");
+        string exported = Path.Combine(folder.Path, "exported");
+        await using (ServerRun original = ServerRun.Apart([etcd, .. seat.Flags()], folder.Path))
+            await WriteAsync(seat);
+        (string Cluster, long Term) before = await ServeAndExportAsync(seat, exported, isRunning);
+
+        await using (ServerRun back = ServerRun.Apart([etcd, .. seat.Flags(), $"--data-dir={exported}"], folder.Path))
+        {
+            (string cluster, long term) = await WriteAsync(seat);
+            Assert.Equal(before.Cluster, cluster);
+            Assert.InRange(term, before.Term + 1, long.MaxValue);
+        }
+        using EtcdDirectory used = EtcdDirectory.Open(exported);
+        Assert.Null(EtcdOrigin.GetBackupFingerprint(used));
+    }
+
+    [Fact]
+    public async Task An_unused_export_is_taken_over_like_a_restored_directory_and_keeps_its_term()
+    {
+        using TemporaryFolder folder = new();
+        Seat seat = new(folder.Path, "a");
+        string exported = Path.Combine(folder.Path, "exported");
+        (_, long term) = await ServeAndExportAsync(seat, exported, isRunning: true);
+        using (EtcdDirectory unused = EtcdDirectory.Open(exported))
+        {
+            Assert.Equal((1UL, (ulong)term), (unused.Log.LastTerm, unused.Log.State.Term));
+            Assert.NotNull(EtcdOrigin.GetBackupFingerprint(unused));
+        }
+
+        await using ServerRun back = await ServerRun.Here([.. seat.Flags(), $"--data-dir={exported}"]).ServesAsync();
+
+        Assert.InRange((await WriteAsync(seat)).Term, term + 1, long.MaxValue);
+        Assert.Equal("4", (string?)(await seat.SucceedAsync("kv/range", """{"key":"aw=="}"""))["kvs"]![0]!["version"]);
     }
 
     [Fact, External]
@@ -77,6 +123,31 @@ public sealed class ExportTests
 
         Assert.True(downloadIsStalled.IsCompleted);
         Assert.Empty(files);
+    }
+
+    // Each start of a single member raises its term.
+    private static async Task<(string Cluster, long Term)> ServeAndExportAsync(Seat seat, string output, bool isRunning)
+    {
+        (string, long) last = default;
+        for (int startsLeft = 2; startsLeft >= 0; startsLeft--)
+        {
+            await using ServerRun run = await ServerRun.Here(seat.Flags()).ServesAsync();
+            last = await WriteAsync(seat);
+            if (startsLeft == 0 && isRunning)
+                await Tool.SucceedAsync("export", $"--output={output}", $"--endpoints={seat.ClientUrl}");
+        }
+        if (!isRunning)
+            await Tool.SucceedAsync("export", $"--output={output}", $"--data-dir={seat.DataDirectory}");
+        return last;
+    }
+
+    private static async Task<(string Cluster, long Term)> WriteAsync(Seat seat)
+    {
+        JsonNode? header = null;
+        await Until.True(
+            async () => await Record.ExceptionAsync(async () => header = (await seat.PutAsync("k"))["header"]) is null && header is not null,
+            "the member serves");
+        return ((string)header!["cluster_id"]!, long.Parse((string)header["raft_term"]!, null));
     }
 
     private static string[] Root(EtcdSample sample) => sample.Expected.GetProperty("auth").GetProperty("enabled").GetBoolean()

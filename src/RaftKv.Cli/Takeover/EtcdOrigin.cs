@@ -55,8 +55,8 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
     /// </summary>
     public static string? GetBackupFingerprint(EtcdDirectory source)
     {
-        // Only a restore writes a vote in term 1. A bootstrapped etcd has no vote in that term, and its first leader has a later term.
-        if (source.Log is not { LastTerm: 1, State: { Term: 1, Vote: not 0 } })
+        // Only a restore or an export writes a vote before any election.
+        if (source.Log is not { LastTerm: 1, HasSeenElection: false, State.Vote: not 0 })
             return null;
         byte[] lastKeyVersionBytes = [];
         BoltCursor versionCursor = source.Database.Read(EtcdDatabase.Keys);

@@ -93,6 +93,8 @@ internal static class ExportToEtcdCommand
         await using FileStream download = OwnerOnlyFiles.CreateTemporary(Path.GetDirectoryName(outputPath) ?? outputPath, "snapshot");
         await connection.SaveSnapshotAsync(download, null, cancellationToken).ConfigureAwait(false);
         using EtcdSnapshotFile snapshotFile = EtcdSnapshotFile.Open(download);
-        return (EtcdFolders.Write(outputFolder, clusterId, members, snapshotFile, progress), snapshotFile.Examine().Revision);
+        // An election may have happened during the download.
+        ulong term = (await connection.GetStatusAsync(cancellationToken).ConfigureAwait(false)).Term;
+        return (EtcdFolders.Write(outputFolder, clusterId, members, snapshotFile, term, progress), snapshotFile.Examine().Revision);
     }
 }

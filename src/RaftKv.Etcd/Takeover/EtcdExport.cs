@@ -9,7 +9,7 @@ namespace RaftKv.Etcd.Takeover;
 /// <summary>Exports a store as etcd data directories, to migrate back to etcd.</summary>
 public static class EtcdExport
 {
-    /// <summary>Writes a data directory for each member. The cluster and its members keep their IDs.</summary>
+    /// <summary>Writes a data directory for each member. The cluster and its members keep their IDs, and the term does not fall.</summary>
     /// <param name="store">A member's store.</param>
     /// <param name="folder">
     /// The output folder. It gets one subfolder per member, named after the member. A single member is written to the folder itself.
@@ -27,7 +27,7 @@ public static class EtcdExport
         using StoreImageToEtcdAdapter content = new(image, NearestExistingAncestor(folder), cancellationToken);
         if (content.Members.Count == 0)
             throw new EtcdFileException(folder, "cannot be written: the store has no record of its members; start it once with raftkv serve.");
-        return (EtcdFolders.Write(folder, content.ClusterId, content.Members, content, progress), revision);
+        return (EtcdFolders.Write(folder, content.ClusterId, content.Members, content, (ulong)store.Status.Term.Value, progress), revision);
     }
 
     /// <summary>Writes a member's data as an etcd snapshot with its digest: keys and their history, leases, users and alarms.</summary>

@@ -14,6 +14,7 @@ public sealed class EtcdLog
     private readonly List<EtcdLogEntry> _entries = [];
     private readonly List<(ulong Index, ulong Term)> _snapshots = [];
     private readonly List<(ulong First, ulong Term)> _firstIndexOfEachTerm = [];
+    private ulong _initialTerm = 1;
     private bool _hasMetadata;
     private ulong _leaderSnapshotIndex;
 
@@ -44,6 +45,9 @@ public sealed class EtcdLog
 
     /// <summary>The positions of the snapshots that the log records.</summary>
     public IReadOnlyList<(ulong Index, ulong Term)> Snapshots => _snapshots;
+
+    /// <summary>Whether the member has left the term in which it was bootstrapped, restored or exported.</summary>
+    internal bool HasSeenElection => LastTerm > 1 || State.Term > _initialTerm;
 
     /// <summary>The newest committed snapshot, or zeros. A crash can leave a snapshot record without the commit that follows it.</summary>
     internal (ulong Index, ulong Term) NewestCommittedSnapshot => _snapshots.Where(
@@ -140,7 +144,11 @@ public sealed class EtcdLog
             case EtcdWalRecordKind.State:
                 Span<ulong> hardStateFields = stackalloc ulong[4];
                 ReadRecord(segment, fieldReader, hardStateFields);
-                State = new HardState(hardStateFields[1], hardStateFields[2], hardStateFields[3]);
+                HardState state = new(hardStateFields[1], hardStateFields[2], hardStateFields[3]);
+                // Only a restore or an export begins a log with both a vote and committed entries.
+                if (State == default && state is { Vote: not 0, Commit: not 0 })
+                    _initialTerm = state.Term;
+                State = state;
                 break;
             case EtcdWalRecordKind.Snapshot:
                 Span<ulong> snapshotFields = stackalloc ulong[4];
