@@ -1,6 +1,7 @@
 using RaftKv.Backups;
 using RaftKv.Cli.Tools;
 using RaftKv.Encryption;
+using RaftKv.EtcdFiles;
 
 namespace RaftKv.Cli.Directories;
 
@@ -30,7 +31,7 @@ internal sealed class ExtractedBackupFile : IDisposable
     /// <param name="displayName">What messages call the file.</param>
     /// <param name="keyRing">The keys to choose from.</param>
     /// <param name="allowPartial">Whether to return the content that precedes any damage, if that is the start of a store's backup.</param>
-    /// <exception cref="IOException">The file is truncated, damaged or renamed, or holds only changes.</exception>
+    /// <exception cref="IOException">The file is truncated, damaged, packed or renamed, or holds only changes.</exception>
     /// <exception cref="RaftKvException">The file needs another key.</exception>
     public static ExtractedBackupFile? ExtractIfNeeded(string path, string displayName, BackupKeyRing keyRing, bool allowPartial = false)
     {
@@ -44,6 +45,8 @@ internal sealed class ExtractedBackupFile : IDisposable
                 + $"with raftkv snapshot status {System.IO.Path.GetDirectoryName(System.IO.Path.GetFullPath(path))}");
         }
         using FileStream file = File.OpenRead(path);
+        if (file.CanSeek)
+            PackedFileDetector.ThrowIfPacked(file.SafeFileHandle, displayName);
         try
         {
             return chainFileName is null ? DecryptIfEncrypted(file, displayName, keyRing, allowPartial) : ExtractToTemporaryFile(allowPartial, copy =>

@@ -140,7 +140,10 @@ public sealed class BoltFile : IDisposable
                 newestMeta = meta;
         }
         if (newestMeta is not { } chosenMeta)
+        {
+            PackedFileDetector.ThrowIfPacked(_handle, Path);
             throw EtcdFileException.Damaged(Path, 0, "both meta pages of the database are invalid");
+        }
         (_, _rootPageNumber, PageCount, PageBytes) = chosenMeta;
     }
 

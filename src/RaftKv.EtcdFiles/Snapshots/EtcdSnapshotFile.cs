@@ -126,6 +126,7 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
 
     private static void CheckDigest(FileStream file, string path, Action<long, long>? progress)
     {
+        PackedFileDetector.ThrowIfPacked(file.SafeFileHandle, path);
         long databaseBytes = file.Length - DigestBytes;
         if (databaseBytes < 0 || file.Length % SectorBytes != DigestBytes)
         {
