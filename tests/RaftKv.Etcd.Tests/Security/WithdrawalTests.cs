@@ -63,6 +63,66 @@ public sealed class WithdrawalTests
         await server.ReportsAsync("Reloaded the certificate");
     }
 
+    // A renewed authority often keeps its name.
+    [Theory, Long]
+    [InlineData("other-ca")]
+    [InlineData("etcd-ca")]
+    public async Task The_first_revocation_list_applies_to_all_authorities_and_a_further_one_only_to_its_own(string secondName)
+    {
+        using CertificateFolder first = new(), second = new(secondName);
+        foreach (CertificateFolder files in (CertificateFolder[])[first, second])
+        {
+            files.Issue("seven", serial: [7], namesIssuerKey: true);
+            files.Issue("eight", serial: [0x88], namesIssuerKey: true);
+        }
+        string lists = JoinAuthorities(first, [], second, []);
+        await using TestServer server = await TestServer.StartSecureAsync(first, $"--client-crl-file={lists}");
+        using StreamReader firstSeven = await ConnectAsync(server, first, "seven"), secondSeven = await ConnectAsync(server, second, "seven");
+        using StreamReader firstEight = await ConnectAsync(server, first, "eight"), secondEight = await ConnectAsync(server, second, "eight");
+
+        JoinAuthorities(first, [], second, ["seven"]);
+        await Assert.ThrowsAnyAsync<Exception>(() => ConnectAsync(server, second, "seven"));
+        await RequireEndAsync(secondSeven);
+        await server.ReportsAsync("certificate serial 07 revoked");
+        await RequireServedAsync(firstSeven);
+        (await ConnectAsync(server, first, "seven")).Dispose();
+
+        JoinAuthorities(first, ["eight"], second, []);
+        await Task.WhenAll(RequireEndAsync(firstEight), RequireEndAsync(secondEight));
+        await RequireServedAsync(firstSeven);
+    }
+
+    [Fact, Long]
+    public async Task A_member_is_disconnected_and_refused_once_a_further_revocation_list_has_its_certificate()
+    {
+        using CertificateFolder first = new(), second = new("other-ca");
+        first.Issue("peer", serial: [7]);
+        second.Issue("peer", serial: [7]);
+        string lists = JoinAuthorities(first, [], second, []);
+        TestServer[] two = TestServer.BeginTwo([.. first.ServerFlags, $"--peer-crl-file={lists}"], second.ServerFlags);
+        await using TestServer checking = two[0], revoked = two[1];
+        await checking.ReportsAsync("ready to serve");
+
+        JoinAuthorities(first, [], second, ["peer"]);
+
+        await checking.ReportsAsync("certificate serial 07 revoked");
+        await checking.ReportsAsync("has no leader");
+    }
+
+    [Theory]
+    [InlineData("-----BEGIN X509 CRL-----\nAAAA\n-----END X509 CRL-----\n")]
+    [InlineData("-----BEGIN X509 CRL-----\nMIIB")]
+    public void A_damaged_further_revocation_list_is_reported(string damaged)
+    {
+        using CertificateFolder files = new();
+        files.Revoke(asPem: true);
+        File.AppendAllText(files["revoked.crl"], $"\n{damaged}");
+
+        IOException error = Assert.Throws<IOException>(() => new Cli.Settings.EtcdCertificateValidator(files["revoked.crl"]));
+
+        Assert.Contains("revoked.crl cannot be read as a certificate revocation list", error.Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task The_previous_secret_is_refused_once_it_is_no_longer_configured()
     {
@@ -165,6 +225,21 @@ public sealed class WithdrawalTests
         StreamReader lines = new(await response.Content.ReadAsStreamAsync());
         Assert.DoesNotMatch("error|canceled", await lines.ReadLineAsync());
         return lines;
+    }
+
+    // Makes both folders trust both authorities. Returns a file with the revocation lists of both.
+    private static string JoinAuthorities(CertificateFolder first, string[] firstRevoked, CertificateFolder second, string[] secondRevoked)
+    {
+        if (!File.Exists(first["both.crl"]))
+        {
+            File.AppendAllText(first["ca.crt"], $"\n{File.ReadAllText(second["ca.crt"])}");
+            File.Copy(first["ca.crt"], second["ca.crt"], overwrite: true);
+        }
+        first.Revoke(asPem: true, firstRevoked);
+        second.Revoke(asPem: true, secondRevoked);
+        File.WriteAllText(first["next.crl"], $"{File.ReadAllText(first["revoked.crl"])}\n{File.ReadAllText(second["revoked.crl"])}");
+        File.Move(first["next.crl"], first["both.crl"], overwrite: true);
+        return first["both.crl"];
     }
 
     private static async Task<StreamReader> ConnectAsync(TestServer server, CertificateFolder files, string name)

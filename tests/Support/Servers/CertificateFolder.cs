@@ -83,12 +83,14 @@ internal sealed class CertificateFolder : IDisposable
     /// <remarks>The default subject has the name as its common name. All certificates with another subject share one key.</remarks>
     public void Issue(
         string name, string? host = null, bool isExpired = false, bool onlyServes = false, DateTimeOffset? end = null,
-        X500DistinguishedName? subject = null, string[]? uris = null)
+        X500DistinguishedName? subject = null, string[]? uris = null, byte[]? serial = null, bool namesIssuerKey = false)
     {
         using RSA key = RSA.Create();
         key.ImportFromPem(Keys.GetOrAdd(subject is null ? _issued++ : 0, static _ => NewKey()));
         CertificateRequest request = new(subject ?? new($"CN={name}"), key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(onlyServes ? [BothSides[0]] : BothSides, false));
+        if (namesIssuerKey)
+            request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(_root, true, false));
         SubjectAlternativeNameBuilder names = new();
         foreach (string named in host is null ? ["localhost", "127.0.0.1"] : new[] { host })
         {
@@ -102,8 +104,8 @@ internal sealed class CertificateFolder : IDisposable
         foreach (string uri in uris ?? [])
             names.AddUri(new Uri(uri));
         request.CertificateExtensions.Add(names.Build());
-        using X509Certificate2 certificate =
-            request.Create(_root, Start.AddHours(1), isExpired ? Start.AddHours(2) : end ?? End.AddDays(-1), RandomNumberGenerator.GetBytes(8));
+        using X509Certificate2 certificate = request.Create(
+            _root, Start.AddHours(1), isExpired ? Start.AddHours(2) : end ?? End.AddDays(-1), serial ?? RandomNumberGenerator.GetBytes(8));
         File.WriteAllText(this[$"{name}.crt"], certificate.ExportCertificatePem());
         File.WriteAllText(this[$"{name}.key"], key.ExportRSAPrivateKeyPem());
     }

@@ -12,7 +12,7 @@ internal sealed class EtcdCertificateValidator
 {
     private readonly string? _revocationsFile;
 
-    /// <param name="revocationsFile">A revocation list in PEM or DER, read for each connection; null for none.</param>
+    /// <param name="revocationsFile">Revocation lists in PEM, or one in DER, read for each connection; null for none.</param>
     /// <exception cref="IOException">The revocation list cannot be read.</exception>
     public EtcdCertificateValidator(string? revocationsFile)
     {
@@ -63,22 +63,22 @@ internal sealed class EtcdCertificateValidator
         }
     }
 
-    /// <inheritdoc cref="TlsPolicy.FindRevokedSerials"/>
+    /// <inheritdoc cref="TlsPolicy.FindRevoked"/>
+    /// <remarks>As in etcd, the first list applies to the certificates of any issuer. etcd ignores further lists.</remarks>
     /// <exception cref="IOException">The revocation list cannot be read.</exception>
-    public string[] FindRevokedSerials(IEnumerable<string> serials) =>
-        // RemoveEntry is .NET's only way to test for an entry.
-        ReadRevocations() is { } revocationList ? [.. serials.Where(serial => revocationList.RemoveEntry(Convert.FromHexString(serial)))] : [];
+    public RevocableCertificate[] FindRevoked(IEnumerable<RevocableCertificate> certificates)
+    {
+        IReadOnlyList<RevocationList> lists = ReadRevocations();
+        return [.. certificates.Where(one => lists.Any(list => list.HasSerialNumberOf(one) && (list == lists[0] || list.HasIssuerOf(one))))];
+    }
 
-    private CertificateRevocationListBuilder? ReadRevocations()
+    private IReadOnlyList<RevocationList> ReadRevocations()
     {
         if (_revocationsFile is null)
-            return null;
+            return [];
         try
         {
-            byte[] revocationList = File.ReadAllBytes(SecretFileValidator.RequireExists("The certificate revocation list", _revocationsFile));
-            return revocationList.AsSpan().IndexOf("-----BEGIN"u8) is >= 0 and var offset
-                ? CertificateRevocationListBuilder.LoadPem(Encoding.ASCII.GetString(revocationList.AsSpan(offset)), out _)
-                : CertificateRevocationListBuilder.Load(revocationList, out _);
+            return RevocationList.ReadAll(File.ReadAllBytes(SecretFileValidator.RequireExists("The certificate revocation list", _revocationsFile)));
         }
         catch (Exception e) when (e is CryptographicException or UnauthorizedAccessException)
         {
@@ -86,12 +86,9 @@ internal sealed class EtcdCertificateValidator
         }
     }
 
-    // The root is skipped, because a CA's list covers only the certificates that it issued.
-    private string? FindRevocationError(TlsPeer peer) =>
-        FindRevokedSerials(
-            peer.Certificates.Take(Math.Max(1, peer.Certificates.Count - 1)).Select(certificate => certificate.SerialNumber)) is [var serial, ..]
-            ? $"certificate serial {serial} revoked"
-            : null;
+    private string? FindRevocationError(TlsPeer peer) => FindRevoked(RevocableCertificate.ListChain(peer.Certificates)) is [var revoked, ..]
+        ? $"certificate serial {revoked.SerialNumber} revoked"
+        : null;
 
     private string? FindDisallowedNameError(X509Certificate2 certificate)
     {

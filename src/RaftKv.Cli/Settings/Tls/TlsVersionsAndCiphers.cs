@@ -36,7 +36,7 @@ internal sealed record TlsVersionsAndCiphers(SslProtocols Protocols, CipherSuite
             Protocols = Protocols,
             CipherSuites = Suites,
             Refuses = validator.GetRejectionReason,
-            FindRevokedSerials = validator.FindRevokedSerials,
+            FindRevoked = validator.FindRevoked,
             RefusesForeignIdentity = validator.FindForeignIdentityError,
         };
 

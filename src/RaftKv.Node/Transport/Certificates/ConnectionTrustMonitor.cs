@@ -32,11 +32,11 @@ internal sealed class ConnectionTrustMonitor
             item => item.TrustAnchor is { } anchor && !ContainsCertificate(item.IsOutbound ? outboundRoots : inboundRoots, anchor)))
             CloseConnection(verifiedChain, "its certificate authority is no longer trusted");
         // This comes last, because it throws if the revocation list is unreadable.
-        foreach (string serial in policy.FindRevokedSerials?.Invoke(openConnectionChains.SelectMany(static item => item.SerialNumbers).Distinct())
-            ?? [])
+        foreach (RevocableCertificate revoked in
+            policy.FindRevoked?.Invoke(openConnectionChains.SelectMany(static item => item.Certificates).Distinct()) ?? [])
         {
-            foreach (VerifiedCertificateChain verifiedChain in openConnectionChains.Where(item => item.SerialNumbers.Contains(serial)))
-                CloseConnection(verifiedChain, $"certificate serial {serial} revoked");
+            foreach (VerifiedCertificateChain verifiedChain in openConnectionChains.Where(item => item.Certificates.Contains(revoked)))
+                CloseConnection(verifiedChain, $"certificate serial {revoked.SerialNumber} revoked");
         }
     }
 
@@ -58,8 +58,8 @@ internal sealed class ConnectionTrustMonitor
         public byte[]? TrustAnchor { get; } = chain.ChainElements.Select(static element => element.Certificate.RawData)
             .FirstOrDefault(certificate => requiresTrustAnchor && ContainsCertificate(chain.ChainPolicy.CustomTrustStore, certificate));
 
-        /// <summary>The serial numbers that a revocation list can contain: those of all certificates except the root.</summary>
-        public string[] SerialNumbers { get; } =
-            [.. chain.ChainElements.Take(Math.Max(1, chain.ChainElements.Count - 1)).Select(static element => element.Certificate.SerialNumber)];
+        /// <summary>The certificates that a revocation list can contain.</summary>
+        public RevocableCertificate[] Certificates { get; } =
+            RevocableCertificate.ListChain([.. chain.ChainElements.Select(static element => element.Certificate)]);
     }
 }

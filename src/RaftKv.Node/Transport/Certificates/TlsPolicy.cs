@@ -24,10 +24,8 @@ public sealed class TlsPolicy
     /// <value>Default null: all trusted certificates are accepted.</value>
     public Func<TlsPeer, string?>? Refuses { get; init; }
 
-    /// <summary>
-    /// Takes distinct serial numbers in hexadecimal, and returns those that are revoked. It is called periodically for open connections.
-    /// </summary>
-    internal Func<IEnumerable<string>, IEnumerable<string>>? FindRevokedSerials { get; init; }
+    /// <summary>Returns those of the given certificates that are revoked. It is called periodically for open connections.</summary>
+    internal Func<IEnumerable<RevocableCertificate>, IEnumerable<RevocableCertificate>>? FindRevoked { get; init; }
 
     /// <summary>
     /// Returns why a certificate that has only URIs of other systems, such as SPIFFE, may not act as a member, or null if it may. Without this
