@@ -1,4 +1,3 @@
-using System.Text;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Builder;
@@ -33,19 +32,15 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
         where TResponse : class, IMessage<TResponse> =>
         Add(jsonPaths, grpcMethodPath, async (http, context) =>
         {
-            using MemoryReservation? reservation = await memoryLimiter.ReserveForJsonRequestAsync(http, context.CancellationToken)
-                .ConfigureAwait(false);
-            JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax * 2);
-            // An empty body is equivalent to an empty object.
-            TRequest request = await reader.MoveNext(context.CancellationToken).ConfigureAwait(false) ? reader.Current : new TRequest();
-            TResponse response = await gate.RunAsync(context, request, call).ConfigureAwait(false);
-            reservation?.Dispose();
+            TResponse response = await ReadAndRunAsync(http, context, call).ConfigureAwait(false);
             // A large range writes its response directly, so there may be nothing left to write.
-            if (http.Response.HasStarted)
-                return;
-            byte[] json = Encoding.UTF8.GetBytes(GatewayJsonSerializer.Serialize(response));
-            http.Response.ContentLength = json.Length;
-            await http.Response.Body.WriteAsync(json, context.CancellationToken).ConfigureAwait(false);
+            if (!http.Response.HasStarted)
+            {
+                http.Response.ContentLength = GatewayJsonFormatter.Measure(response);
+                await http.Response.StartAsync(context.CancellationToken).ConfigureAwait(false);
+                GatewayJsonFormatter.Write(response, http.Response.BodyWriter);
+            }
+            await http.Response.BodyWriter.FlushAsync(context.CancellationToken).ConfigureAwait(false);
         });
 
     /// <summary>Adds a server-streaming call.</summary>
@@ -55,8 +50,12 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
         where TResponse : class, IMessage<TResponse> =>
         Add(jsonPaths, grpcMethodPath, async (http, context) =>
         {
-            JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax + MessageOverheadBytes);
-            TRequest request = await reader.MoveNext(context.CancellationToken).ConfigureAwait(false) ? reader.Current : new TRequest();
+            TRequest request;
+            using (JsonRequestReader<TRequest> reader = new(http, memoryLimiter, options.Value.RequestBytesMax + MessageOverheadBytes))
+            {
+                await reader.MoveNext(context.CancellationToken).ConfigureAwait(false);
+                request = reader.Current;
+            }
             await gate.RunAsync(context, request, new JsonResponseWriter<TResponse>(http.Response), call).ConfigureAwait(false);
         });
 
@@ -66,10 +65,10 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
         params string[] jsonPaths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse> =>
-        Add(jsonPaths, grpcMethodPath, (http, context) =>
+        Add(jsonPaths, grpcMethodPath, async (http, context) =>
         {
-            JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax + MessageOverheadBytes);
-            return gate.RunAsync(context, reader, new JsonResponseWriter<TResponse>(http.Response), call);
+            using JsonRequestReader<TRequest> reader = new(http, memoryLimiter, options.Value.RequestBytesMax + MessageOverheadBytes);
+            await gate.RunAsync(context, reader, new JsonResponseWriter<TResponse>(http.Response), call).ConfigureAwait(false);
         });
 
     public void Map(IEndpointRouteBuilder endpoints)
@@ -85,6 +84,16 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
     {
         foreach (string path in jsonPaths)
             _handlersByPath.Add(path, http => RunHandlerWithDeadlineAsync(http, grpcMethodPath, handler));
+    }
+
+    // The request and its memory are released before a slow client reads the response.
+    private async Task<TResponse> ReadAndRunAsync<TRequest, TResponse>(
+        HttpContext http, ServerCallContext context, Func<TRequest, ServerCallContext, Task<TResponse>> call)
+        where TRequest : class, IMessage<TRequest>, new()
+    {
+        using JsonRequestReader<TRequest> reader = new(http, memoryLimiter, options.Value.RequestBytesMax * 2);
+        await reader.MoveNext(context.CancellationToken).ConfigureAwait(false);
+        return await gate.RunAsync(context, reader.Current, call).ConfigureAwait(false);
     }
 
     private Task ServeAsync(HttpContext http)

@@ -28,9 +28,10 @@ internal static class GatewayWebSocketHandler
         using CancellationTokenRegistration abortRegistration = callEndedSource.Token.Register(() => abortSource.CancelAfter(CloseTimeout));
         using WebSocketLineStream responseStream = new(socket, abortSource.Token);
         Pipe requestPipe = new();
-        DefaultHttpContext callContext = new() { RequestAborted = callEndedSource.Token, RequestServices = http.RequestServices };
+        DefaultHttpContext callContext = new() { RequestServices = http.RequestServices };
+        callContext.Features.Set<IHttpRequestLifetimeFeature>(new WebSocketLifetimeFeature(http) { RequestAborted = callEndedSource.Token });
         callContext.Features.Set(http.Features.Get<IHttpConnectionFeature>());
-        callContext.Features.Set<IHttpResponseFeature>(new WebSocketResponseFeature(responseStream));
+        callContext.Features.Set<IHttpResponseFeature>(new WebSocketResponseFeature(http, responseStream));
         foreach ((string name, Microsoft.Extensions.Primitives.StringValues value) in http.Request.Headers)
             callContext.Request.Headers[name] = value;
         if (authToken is not null)
@@ -84,8 +85,19 @@ internal static class GatewayWebSocketHandler
 
     private static bool IsDisconnect(Exception error) => error is WebSocketException or OperationCanceledException or IOException;
 
-    private sealed class WebSocketResponseFeature(WebSocketLineStream responseStream) : HttpResponseFeature
+    private sealed class WebSocketResponseFeature(HttpContext upgradeRequest, WebSocketLineStream responseStream) : HttpResponseFeature
     {
         public override bool HasStarted => responseStream.HasWritten;
+
+        // This releases the response's memory. The base class would drop the callback.
+        public override void OnCompleted(Func<object, Task> callback, object state) => upgradeRequest.Response.OnCompleted(callback, state);
+    }
+
+    // Lets the server abort a stalled client that holds memory.
+    private sealed class WebSocketLifetimeFeature(HttpContext upgradeRequest) : IHttpRequestLifetimeFeature
+    {
+        public CancellationToken RequestAborted { get; set; }
+
+        public void Abort() => upgradeRequest.Abort();
     }
 }

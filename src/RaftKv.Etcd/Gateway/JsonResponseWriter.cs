@@ -1,4 +1,3 @@
-using System.Text;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
@@ -15,7 +14,5 @@ internal sealed class JsonResponseWriter<T>(HttpResponse response) : IServerStre
 
     // Use a single write. Each write becomes an HTTP chunk, and clients such as etcd3gw treat each chunk as a message.
     public async Task WriteAsync(T message, CancellationToken cancellationToken) =>
-        await response.Body.WriteAsync(
-            Encoding.UTF8.GetBytes($$"""{"result":{{GatewayJsonSerializer.Serialize(message)}}}""" + "\n"), cancellationToken)
-            .ConfigureAwait(false);
+        await response.Body.WriteAsync(GatewayJsonFormatter.Format(message, "{\"result\":"u8, "}\n"u8), cancellationToken).ConfigureAwait(false);
 }

@@ -20,7 +20,7 @@ internal static class JsonValueBoundaryFinder
         }
         catch (JsonException e)
         {
-            throw GatewayJsonSerializer.CreateMalformedJsonError(e.Message);
+            throw GatewayJsonParser.CreateMalformedJsonError(e.Message);
         }
     }
 }

@@ -23,13 +23,10 @@ namespace RaftKv.Etcd.Memory;
 /// </remarks>
 internal sealed class RequestMemoryLimiter
 {
-    /// <summary>The memory that a JSON request reserves for each of its bytes. Parsing makes several UTF-16 copies.</summary>
-    public const int MemoryPerJsonByte = 12;
-
     private const int GrpcHeaderBytes = 5;
 
     // A request takes four times its size in memory: in the connection's buffers, as a message, as a command, and as garbage.
-    private const int MemoryPerGrpcByte = 4;
+    private const int MemoryPerRequestByte = 4;
 
     // The fixed overhead of a call in Kestrel, gRPC and the store.
     private const int CallOverheadBytes = 8 * 1024;
@@ -102,22 +99,16 @@ internal sealed class RequestMemoryLimiter
         path.Contains("/Range", StringComparison.Ordinal) ? _smallReadBudget : _smallWriteBudget;
 
     /// <summary>Estimates the memory that a gRPC request of the given size needs.</summary>
-    public long MemoryCostOf(long bytes) =>
-        CallOverheadBytes + (MemoryPerGrpcByte * Math.Min(bytes, _requestBytesMax))
-            + (LeaderMemoryFactor * Math.Min(bytes, FlowControlWindowBytesMin));
+    public long MemoryCostOf(long bytes) => MemoryCostOfMessage(Math.Min(bytes, _requestBytesMax));
 
-    /// <summary>Waits for the memory to read a JSON request.</summary>
-    /// <returns>The reservation, or null for a small request.</returns>
+    /// <summary>Waits for the memory to read a large JSON message.</summary>
     /// <exception cref="RpcException">No memory became available in time.</exception>
-    public async ValueTask<MemoryReservation?> ReserveForJsonRequestAsync(HttpContext http, CancellationToken cancellationToken)
-    {
-        long bytes = http.Request.ContentLength ?? await PeekLengthAsync(http, FindJsonLength, cancellationToken).ConfigureAwait(false) ?? 0;
-        if (bytes <= CallMemoryLimits.SmallMessageBytesMax)
-            return null;
-        long costBytes = MemoryPerJsonByte * Math.Min(bytes, 2L * _requestBytesMax);
-        return await TryReserveAsync(http, costBytes, CallMemoryLimits.ReservationTimeoutFor(http), cancellationToken).ConfigureAwait(false)
-            ?? throw EtcdErrorStatus.NoMemory.ToException();
-    }
+    public async ValueTask<MemoryReservation> ReserveForJsonMessageAsync(HttpContext http, long bytes, CancellationToken cancellationToken) =>
+        await TryReserveAsync(http, MemoryCostOfMessage(bytes), CallMemoryLimits.ReservationTimeoutFor(http), cancellationToken).ConfigureAwait(false)
+        ?? throw EtcdErrorStatus.NoMemory.ToException();
+
+    private static long MemoryCostOfMessage(long bytes) =>
+        CallOverheadBytes + (MemoryPerRequestByte * bytes) + (LeaderMemoryFactor * Math.Min(bytes, FlowControlWindowBytesMin));
 
     private async Task ServeGrpcAsync(HttpContext http, RequestDelegate handler, NonBlockingMemoryBudget smallRequestBudget)
     {
@@ -126,7 +117,7 @@ internal sealed class RequestMemoryLimiter
         using GrpcDeadline deadline = new(http, _time);
         try
         {
-            long messageBytes = await PeekLengthAsync(http, ReadGrpcMessageLength, deadline.RequestReadToken).ConfigureAwait(false) ?? 0;
+            long messageBytes = await PeekLengthAsync(http, deadline.RequestReadToken).ConfigureAwait(false) ?? 0;
             costBytes = MemoryCostOf(messageBytes);
             if (messageBytes > CallMemoryLimits.SmallMessageBytesMax || !smallRequestBudget.TryReserve(costBytes))
             {
@@ -184,33 +175,19 @@ internal sealed class RequestMemoryLimiter
     }
 
     // Peeks at the body until its length is known. Returns null if the body ends first. A disconnect also ends the wait.
-    private static async ValueTask<long?> PeekLengthAsync(HttpContext http, Func<ReadOnlySequence<byte>, long?> lengthOf, CancellationToken token)
+    private static async ValueTask<long?> PeekLengthAsync(HttpContext http, CancellationToken token)
     {
         PipeReader body = http.Request.BodyReader;
         while (true)
         {
             ReadResult readResult = await body.ReadAsync(token).ConfigureAwait(false);
-            long? length = null;
-            try
-            {
-                length = lengthOf(readResult.Buffer);
-            }
-            finally
-            {
-                // Leave some bytes unexamined, so that the next read returns immediately.
-                long examinedBytes = length is null ? readResult.Buffer.Length : Math.Min(GrpcHeaderBytes, readResult.Buffer.Length) - 1;
-                body.AdvanceTo(readResult.Buffer.Start, readResult.Buffer.GetPosition(examinedBytes));
-            }
+            long? length = ReadGrpcMessageLength(readResult.Buffer);
+            // Leave some bytes unexamined, so that the next read returns immediately.
+            body.AdvanceTo(readResult.Buffer.Start, readResult.Buffer.GetPosition(length is null ? readResult.Buffer.Length : GrpcHeaderBytes - 1));
             if (length is not null || readResult.IsCompleted || readResult.IsCanceled)
                 return length;
         }
     }
-
-    // Over a WebSocket the body stays open after the request, so the length comes from the first JSON value.
-    private static long? FindJsonLength(ReadOnlySequence<byte> body) =>
-        body.Length > CallMemoryLimits.SmallMessageBytesMax
-            ? long.MaxValue
-            : JsonValueBoundaryFinder.FindFirstCompleteValue(body, isFinalBlock: false)?.Length;
 
     private static long? ReadGrpcMessageLength(ReadOnlySequence<byte> body)
     {

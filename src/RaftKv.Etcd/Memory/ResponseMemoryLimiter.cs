@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Gateway;
 using RaftKv.Transactions;
@@ -12,13 +13,15 @@ namespace RaftKv.Etcd.Memory;
 /// A response's size is known only after reading it, so a small amount is read without a reservation. If the pool has no room, the result is dropped
 /// and read again later. A waiting call therefore holds no memory.
 /// </remarks>
-internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider time)
+internal sealed class ResponseMemoryLimiter(KeyValueStore store, IOptions<EtcdApiOptions> options, TimeProvider time)
 {
-    // A response takes twice its size in memory: as key-value pairs and in the connection's buffers. JSON adds several UTF-16 copies.
-    private const int GrpcMemoryFactor = 2;
-    private const int JsonMemoryFactor = 10;
+    public const int KeyValueOverheadBytes = 64;
 
-    private const int KeyValueOverheadBytes = 64;
+    // A response takes twice its size in memory: as key-value pairs and in the connection's buffers. Base64 is a third larger, and a
+    // stream formats each JSON message in a buffer of its own.
+    private const int GrpcMemoryFactor = 2;
+    private const int JsonMemoryFactor = 4;
+
     private const long ConcurrentSortBudgetBytesMin = 512L * 1024 * 1024;
 
     private readonly MemoryReservationPool? _sortMemoryPool = store.Memory.AnswerBytes < ConcurrentSortBudgetBytesMin
@@ -54,13 +57,33 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
         return true;
     }
 
+    /// <summary>Waits for the memory of a write's response, and holds it until the call ends. Once proposed, a write cannot be refused.</summary>
+    /// <param name="context">The call.</param>
+    /// <param name="reads">The reads whose pairs the write may return.</param>
+    /// <returns>The reservation, or null if the response is expected to be small.</returns>
+    /// <exception cref="RpcException">The wait timed out.</exception>
+    public async ValueTask<MemoryReservation?> ReserveBeforeWriteAsync(ServerCallContext context, IReadOnlyList<ResponseRange> reads)
+    {
+        // This spares a server with enough memory the lookups for a typical compare-and-swap.
+        if ((long)reads.Count * options.Value.RequestBytesMax <= BytesWithoutReservationMax && reads.All(static read => read.Keys.IsSingle))
+            return null;
+        long bytes = await WriteResponseEstimator.EstimateBytesAsync(store, reads, Pool.BytesMax, context.CancellationToken).ConfigureAwait(false);
+        if (bytes <= BytesWithoutReservationMax)
+            return null;
+        MemoryReservation reservation = await ReserveAsync(context, bytes).ConfigureAwait(false);
+        context.ResolveHttpContext().Response.RegisterForDispose(reservation);
+        return reservation;
+    }
+
     /// <summary>
-    /// Accounts for a write's response until its call ends. This may exceed the pool's size, because the response cannot be read again.
+    /// Accounts for a write's response until its call ends, in place of the estimate. This may exceed the pool's size, because the response cannot be
+    /// read again.
     /// </summary>
-    public void ForceReserve(ServerCallContext context, OperationResult result)
+    public void ForceReserve(ServerCallContext context, OperationResult result, MemoryReservation? estimate)
     {
         if (EstimateBytes(result) is > CallMemoryLimits.SmallMessageBytesMax and long bytes)
             AttachToCall(context, Pool.ForceReserve(MemoryCostOf(context, bytes)));
+        estimate?.Dispose();
     }
 
     /// <summary>Waits for the memory to send key-value pairs of the given size.</summary>

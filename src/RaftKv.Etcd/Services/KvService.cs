@@ -70,10 +70,13 @@ internal sealed class KvService(
     public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
     {
         PutOptions options = TxnRequestConverter.ToOptions(request);
+        MemoryReservation? estimate = request.PrevKv
+            ? await memoryLimiter.ReserveBeforeWriteAsync(context, [new(KeyRange.Single(request.Key.Memory))]).ConfigureAwait(false)
+            : null;
         PutResult result = context is SessionWriteCallContext session
             ? await WriteInSessionAsync<PutResult>(Operation.Put(request.Key.Memory, request.Value.Memory, options), session).ConfigureAwait(false)
             : await store.PutAsync(request.Key.Memory, request.Value.Memory, options, context.CancellationToken).ConfigureAwait(false);
-        memoryLimiter.ForceReserve(context, result);
+        memoryLimiter.ForceReserve(context, result, estimate);
         return EtcdMessageConverter.ToPutResponse(result, headers.ForRevision(result.Revision));
     }
 
@@ -83,16 +86,21 @@ internal sealed class KvService(
             throw EtcdErrorStatus.KeyNotProvided.ToException();
         DeleteOptions options = new() { ReturnPrevious = request.PrevKv };
         KeyRange range = EtcdMessageConverter.Range(request.Key, request.RangeEnd);
+        MemoryReservation? estimate =
+            request.PrevKv ? await memoryLimiter.ReserveBeforeWriteAsync(context, [new(range)]).ConfigureAwait(false) : null;
         DeleteResult result = context is SessionWriteCallContext session
             ? await WriteInSessionAsync<DeleteResult>(Operation.Delete(range, options), session).ConfigureAwait(false)
             : await store.DeleteAsync(range, options, context.CancellationToken).ConfigureAwait(false);
-        memoryLimiter.ForceReserve(context, result);
+        memoryLimiter.ForceReserve(context, result, estimate);
         return EtcdMessageConverter.ToDeleteResponse(result, headers.ForRevision(result.Revision));
     }
 
     public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
     {
         Transaction transaction = TxnRequestConverter.FromWire(request);
+        MemoryReservation? estimate = !transaction.IsReadOnly && WriteResponseEstimator.ListReads(transaction) is { Count: > 0 } reads
+            ? await memoryLimiter.ReserveBeforeWriteAsync(context, reads).ConfigureAwait(false)
+            : null;
         TransactionResult result = transaction.IsReadOnly
             ? await memoryLimiter.RunReadTransactionAsync(
                 context, transaction, ReadBarrierPolicy.CanReadLocally(context, request)).ConfigureAwait(false)
@@ -100,7 +108,7 @@ internal sealed class KvService(
                 ? await WriteInSessionAsync<TransactionResult>(Operation.Nested(transaction), session).ConfigureAwait(false)
             : await store.TransactAsync(transaction, context.CancellationToken).ConfigureAwait(false);
         if (!transaction.IsReadOnly)
-            memoryLimiter.ForceReserve(context, result);
+            memoryLimiter.ForceReserve(context, result, estimate);
         return TxnResponseConverter.ToResponse(request, result, headers.ForRevision(result.Revision));
     }
 

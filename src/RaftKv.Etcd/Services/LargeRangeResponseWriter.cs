@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Pipelines;
-using System.Text;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
@@ -91,7 +90,8 @@ internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeade
     {
         if (_isJson)
         {
-            WriteText(GatewayJsonSerializer.Serialize(firstPart)[..^1] + ",\"kvs\":[");
+            Body.Write(GatewayJsonFormatter.Format(firstPart).Span[..^1]);
+            Body.Write(",\"kvs\":["u8);
             return;
         }
         Span<byte> frameHeader = stackalloc byte[5];
@@ -110,8 +110,9 @@ internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeade
             WriteProtobufPart(part);
         for (int i = 0; _isJson && i < part.Kvs.Count; i++)
         {
-            WriteText(isFirst && i == 0 ? "" : ",");
-            WriteText(GatewayJsonSerializer.Serialize(part.Kvs[i]));
+            if (!isFirst || i > 0)
+                Body.Write(","u8);
+            GatewayJsonFormatter.Write(part.Kvs[i], Body);
         }
     }
 
@@ -131,13 +132,14 @@ internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeade
 
     private void WriteEnd(RangeResponse lastPart)
     {
-        if (_isJson)
-            WriteText("]," + GatewayJsonSerializer.Serialize(lastPart)[1..]);
-        else
+        if (!_isJson)
+        {
             lastPart.WriteTo(Body);
+            return;
+        }
+        Body.Write("],"u8);
+        Body.Write(GatewayJsonFormatter.Format(lastPart).Span[1..]);
     }
-
-    private void WriteText(string text) => Encoding.UTF8.GetBytes(text, Body);
 
     private async Task FlushAsync(MemoryReservation reservation, TimeProvider time)
     {
