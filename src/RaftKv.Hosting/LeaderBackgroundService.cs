@@ -14,8 +14,8 @@ namespace RaftKv.Hosting;
 /// the service waits. If <see cref="LeadAsync"/> throws because the cluster is unavailable, or after its leadership has ended, the exception is
 /// logged and the replica campaigns again. If it throws because a replicated object has a fault on this replica, the replica leaves the election
 /// until the object runs again. Any other exception releases the leadership, and is then handled as in any <see cref="BackgroundService"/>. By
-/// default, the application exits with code 1. The next leader may fail in the same way, so catch the failures of the services that you call. A timer
-/// starts again with each leader, so for periodic work use an <see cref="IScheduledJob"/>.
+/// default, the application exits with a nonzero code. The next leader may fail in the same way, so catch the failures of the services that you call.
+/// A timer starts again with each leader, so for periodic work use an <see cref="IScheduledJob"/>.
 /// </remarks>
 /// <param name="store">The store that runs the election.</param>
 public abstract class LeaderBackgroundService(IKeyValueStore store) : BackgroundService

@@ -41,7 +41,7 @@ public sealed class RaftNodeBuilder
     /// <para>
     /// A job that returns does not run again in that term. If it throws because the cluster is unavailable, or after its token was canceled, the
     /// exception is logged, and the job starts again when this member leads, after at least a second. Any other exception stops the
-    /// application with exit code 1. The next leader may fail in the same way, so catch the failures of the services that you call. With
+    /// application with a nonzero exit code. The next leader may fail in the same way, so catch the failures of the services that you call. With
     /// <see cref="BackgroundServiceExceptionBehavior.Ignore"/>, the job runs again instead, after a delay that grows from a second to a minute.
     /// </para>
     /// <para>

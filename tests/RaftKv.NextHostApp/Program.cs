@@ -1,0 +1,23 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using RaftKv.Hosting;
+using RaftKv.NextHostApp;
+using RaftKv.Node;
+
+// An application for NextHostExitCodeTests. Its leader job proposes a command, and then throws or stops the application, as the setting Failure says.
+HostApplicationBuilder builder = Host.CreateApplicationBuilder(args);
+string? failure = builder.Configuration["Failure"];
+RaftNodeBuilder node = builder.AddRaftNode((_, _) => new FailingMachine(failure == "Apply"), options =>
+{
+    options.DataDirectory = builder.Configuration["Directory"];
+    options.RequestTimeout = TimeSpan.FromMinutes(1);
+});
+node.AddLeaderJob(async (services, _, token) =>
+{
+    await services.GetRequiredService<HostedNode<FailingMachine>>().ProposeAsync("command"u8.ToArray(), token);
+    if (failure == "job")
+        throw new InvalidOperationException("The job has failed.");
+    services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
+});
+Console.WriteLine($"Hosting {typeof(Host).Assembly.GetName().Version!.Major}");
+await builder.Build().RunAsync();
