@@ -23,14 +23,14 @@ jobs:
       options: --privileged --init --shm-size 2g
     steps:
       # The packages are validated against the last release, which is built from the history.
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
-      - uses: actions/setup-dotnet@v4
+      - uses: actions/setup-dotnet@v6
         with:
           # The programs contain the SDK's runtime, so they need its latest patch. global.json would install the first.
           dotnet-version: 10.0.x
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
@@ -41,7 +41,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # A known vulnerability in any dependency is a warning, and warnings fail the build.
       - run: eng/release.sh -p:NuGetAudit=true -p:NuGetAuditMode=all
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: artifacts/release
