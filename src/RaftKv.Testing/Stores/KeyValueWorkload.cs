@@ -223,6 +223,8 @@ public sealed class KeyValueWorkload : Workload
         SplittableRandom recoveryRandom = Cluster.Random.Fork("forced clusters");
         _survivors.ForEach(survivor => ForcedClusterChecker.Verify(survivor, lastRevision, recoveryRandom));
         ulong seed = Cluster.Options.Seed;
+        if (Cluster.Nodes[^1].IsWitness && WitnessStory.Run(seed) is { } witnessFailure)
+            return [witnessFailure];
         return _survivors.Count > 0 && (GrowthStory.Run(seed) ?? MistakenRestoreStory.Run(seed)) is { } failure ? [failure] : [];
     }
 
@@ -402,7 +404,8 @@ public sealed class KeyValueWorkload : Workload
     // StoreRecovery opens the store with the production limit on sessions, and knows neither other groups nor the simulated log store.
     private Task KeepSurvivorAsync(SimulatedNode node, SplittableRandom random)
     {
-        bool isSupported = !StoreFeatures.HasFlag(StoreFeatures.FewSessions) && Cluster.Options.ExtraGroupCount == 0 && !node.UsesCustomLogStore;
+        bool isSupported = !StoreFeatures.HasFlag(StoreFeatures.FewSessions) && Cluster.Options is { ExtraGroupCount: 0, PlacesGroups: false }
+            && !node.UsesCustomLogStore;
         if (isSupported && !node.IsRetired && !IsDamaged(node) && !HasAnyMemberEverDiverged)
             _survivors.Add(new SurvivorDisk(Cluster, node, random));
         return Task.CompletedTask;

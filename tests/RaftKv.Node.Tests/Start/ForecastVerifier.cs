@@ -8,7 +8,8 @@ namespace RaftKv.Node.Tests.Start;
 internal static class ForecastVerifier
 {
     // A forecast assumes the member's usual settings. These errors report others.
-    private static readonly string[] WrongSettings = ["belongs to cluster", "belongs to node", "but Members also lists", "bootstrapped alone"];
+    private static readonly string[] WrongSettings =
+        ["belongs to cluster", "belongs to node", "but Members also lists", "bootstrapped alone", "but the call also names"];
 
     /// <summary>Takes the steps of the tool. Returns null if the tool ends with the error that a start reports too.</summary>
     public static StartForecast? Read(IStorageDirectory root, string? logPath = null)
