@@ -157,6 +157,26 @@ public sealed class AdmissionQueueTests
         Assert.DoesNotContain(model.Calls, static call => call is { SentAs: not null, IsUseful: false });
     }
 
+    // A restored window holds five seconds of the steady load, so it never fills while timeouts make room. A flush time groups the responses, as
+    // TCP does, and some seconds of another writer's backlog delay the first write after a cut.
+    [Theory]
+    [InlineData(false, 3, 3, 0, 0), InlineData(false, 3, 8, 0.3, 0), InlineData(false, 1, 3, 0.6, 0)]
+    [InlineData(true, 3, 3, 0.1, 0), InlineData(true, 1, 3, 0.6, 0), InlineData(true, 1, 2, 0, 6)]
+    public void Few_writes_time_out_long_after_the_link_has_narrowed(bool areClients, int writerCount, double excess, double flush, int backlog)
+    {
+        BottleneckModel model = new() { HasTimeouts = true };
+        for (int i = 0; i < writerCount; i++)
+            model.Flood(areClients ? model.AddClient() : model.AddWriter(isLeader: i == 0), 10_000, 30.0 / writerCount, from: i * 0.003, until: 40);
+        model.At(3, () => (model.BytesPerSecond, model.FlushSeconds) = (300_000 / excess, flush));
+        if (backlog > 0)
+            model.At(4, () => _ = model.WriteAsync(model.AddWriter(), (int)(backlog * model.BytesPerSecond)));
+        model.Run();
+
+        BottleneckModel.Call[] lateCalls = [.. model.Calls.Where(static call => call.StartedAt > 20)];
+        Assert.InRange(lateCalls.Count(static call => call is { SentAs: not null, IsUseful: false }), 0, lateCalls.Length / 10);
+        Assert.Contains(lateCalls, static call => call.IsUseful);
+    }
+
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
@@ -247,6 +267,26 @@ public sealed class AdmissionQueueTests
         window.OnFailed(write, new ObservedLoad(TimeSpan.FromSeconds(5 - waitSeconds), InFlightBytes: 0, ClusterBytes: 0), isLastingBacklog: false);
 
         Assert.Equal(shrinks, window.Bytes < bytes);
+    }
+
+    [Theory]
+    [InlineData(true, "none", false), InlineData(true, "earlier", true), InlineData(true, "later", true)]
+    [InlineData(false, "none", false), InlineData(false, "earlier", true), InlineData(false, "later", false)]
+    public void A_timeout_shrinks_a_window_with_room_unless_the_cluster_stalls_or_the_write_is_lost(bool isMember, string completed, bool shrinks)
+    {
+        AdmissionWindow window = new(TimeSpan.FromSeconds(5), bytesMax: 1 << 30) { IsLeader = isMember ? static () => true : null };
+        AdmissionSample first = window.OnAdmitted(1000, Load(millis: 0, inFlightBytes: 1000, clusterBytes: 0), TimeSpan.Zero);
+        AdmissionSample second = window.OnAdmitted(1000, Load(millis: 10, inFlightBytes: 2000, clusterBytes: 0), TimeSpan.Zero);
+        if (completed != "none")
+            window.OnCompleted(completed == "earlier" ? first : second, Load(millis: 100, 1000, clusterBytes: 1000), isLastingBacklog: false);
+        long bytes = window.Bytes;
+
+        window.OnFailed(completed == "earlier" ? second : first, Load(millis: 5000, 0, completed == "none" ? 0 : 1000), isLastingBacklog: false);
+
+        Assert.Equal(shrinks, window.Bytes < bytes);
+
+        static ObservedLoad Load(int millis, long inFlightBytes, long clusterBytes) =>
+            new(TimeSpan.FromMilliseconds(millis), inFlightBytes, clusterBytes);
     }
 
     [Theory]

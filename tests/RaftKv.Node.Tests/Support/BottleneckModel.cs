@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftKv.Node.Limits;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Testing.World;
 
@@ -12,6 +13,7 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
 
     private readonly PriorityQueue<Action, (double Seconds, long Order)> _events = new();
     private readonly AppliedBytesCounter _appliedBytes = new();
+    private readonly Dictionary<AdmissionQueue, long> _bytesSeenByClient = [];
     private long _eventCount;
     private double _linkFreeAt;
     private double _lastFlushEndsAt;
@@ -25,6 +27,9 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
     public double LatencySeconds { get; set; } = 0.002;
 
     public double FlushSeconds { get; set; }
+
+    /// <summary>Whether a write leaves its window at its deadline, although the link still carries it.</summary>
+    public bool HasTimeouts { get; init; }
 
     /// <summary>The longest time that anything has waited for the link.</summary>
     public double LinkDelaySecondsMax { get; private set; }
@@ -42,6 +47,18 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
             WaitingBytesMax = waitingBytesMax,
             GetClusterBytes = _appliedBytes.Read,
             IsLeader = () => isLeader,
+        };
+    }
+
+    /// <summary>Adds a writer that learns of the cluster's progress only from its own responses.</summary>
+    public AdmissionQueue AddClient()
+    {
+        OverloadReporter reporter = new(NullLogger.Instance, this, static () => "The client");
+        AdmissionQueue? client = null;
+        return client = new(this, TimeSpan.FromSeconds(RequestTimeoutSeconds), 28 << 20, reporter)
+        {
+            GetClusterBytes = () => _bytesSeenByClient.GetValueOrDefault(client!),
+            LostWrites = new LostWriteDetector(),
         };
     }
 
@@ -73,13 +90,12 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
             AdmissionRequest request = new(bytes, kind, new LazyWriteKeys(call, static _ => new WriteKeys()), impatience?.Token ?? default);
             using AdmissionTicket ticket = writer.TryEnter(bytes) ?? await writer.EnterAsync(request, request.CallerToken).InPlace();
             (call.SentAs, call.SentAt) = (_eventCount, Seconds);
-            await WaitUntilAsync(Transmit(bytes) + LatencySeconds).InPlace();
-            await WaitUntilAsync(Flush()).InPlace();
-            _appliedBytes.Add(1, bytes, writer.RunsApplicationCommands);
-            // The commit index reaches a follower behind the entries that were sent meanwhile.
-            await WaitUntilAsync(writer.IsLeader!() ? Seconds : Transmit(0)).InPlace();
-            ticket.HasResponse = true;
-            call.IsUseful = Seconds - call.StartedAt < (patience > 0 ? patience : RequestTimeoutSeconds);
+            Task commit = CommitAsync(writer, bytes);
+            await (HasTimeouts ? InPlaceTask.WhenAny(commit, WaitUntilAsync(call.StartedAt + RequestTimeoutSeconds)) : commit).InPlace();
+            ticket.HasResponse = commit.IsCompleted;
+            if (ticket.HasResponse)
+                _bytesSeenByClient[writer] = _appliedBytes.Read();
+            call.IsUseful = ticket.HasResponse && Seconds - call.StartedAt < (patience > 0 ? patience : RequestTimeoutSeconds);
         }
         catch (Exception failure) when (failure is RaftKvException or OperationCanceledException)
         {
@@ -90,6 +106,15 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
     }
 
     protected override void ScheduleAfter(TimeSpan delay, Action work) => At(Seconds + delay.TotalSeconds, work);
+
+    private async Task CommitAsync(AdmissionQueue writer, int bytes)
+    {
+        await WaitUntilAsync(Transmit(bytes) + LatencySeconds).InPlace();
+        await WaitUntilAsync(Flush()).InPlace();
+        _appliedBytes.Add(1, bytes, writer.RunsApplicationCommands);
+        // The commit index reaches a follower behind the entries that were sent meanwhile.
+        await WaitUntilAsync(writer.IsLeader?.Invoke() == false ? Transmit(0) : Seconds).InPlace();
+    }
 
     private double Transmit(int bytes)
     {

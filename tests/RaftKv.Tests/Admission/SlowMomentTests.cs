@@ -172,4 +172,22 @@ public sealed class SlowMomentTests
         // A real start also waits for the flushes of its election.
         Assert.InRange(world.Seconds, 0, AdmissionWorld.TimeoutSeconds - (3 * 0.4));
     }
+
+    // A new store still flushes its first entries, so the two writes of the first window share the next flush.
+    [Long]
+    [Theory, InlineData(1, 0.3), InlineData(3, 0.3)]
+    public void The_first_burst_succeeds_on_slow_disks_that_are_flushing_an_earlier_entry(int members, double flushedSeconds)
+    {
+        AdmissionWorld world = new(members);
+        world.SetFlushSeconds(0.4);
+        world.Track(world.Store.Leases.GrantAsync(TimeSpan.FromHours(1)));
+        world.Node.Conditions.DiskMicrosMax = 1;
+        world.Cluster.Run((long)(flushedSeconds * 1e6));
+        byte[] value = new byte[100_000];
+        for (int number = 0; number < 200; number++)
+            world.Track(world.Store.PutAsync($"{number}", value));
+        world.Run();
+
+        world.AssertAllSucceeded();
+    }
 }

@@ -192,10 +192,8 @@ internal sealed class AdmissionQueue(
                 ticket.WindowEpoch = null;
                 _inFlightBytes -= ticket.Sample.Bytes;
                 _inFlightCount--;
-                if (hasEnded && ticket.HasResponse)
-                    OnResponse(ticket.Sample, now);
-                else if (hasEnded)
-                    _window.OnFailed(ticket.Sample, LoadAt(now), IsLastingBacklog(now));
+                if (hasEnded)
+                    OnEnded(ticket, now);
             }
             if (hasEnded && !ticket.IsShared && _freeTickets.Count < FreeTicketsMax)
                 _freeTickets.Push(ticket);
@@ -229,12 +227,16 @@ internal sealed class AdmissionQueue(
         return ticket;
     }
 
-    private void OnResponse(in AdmissionSample write, long now)
+    private void OnEnded(AdmissionTicket ticket, long now)
     {
-        if (LostWrites?.OnResponse(write, AverageBytesInFlight, time.GetElapsedTime(_createdAt, now)) == true)
+        AdmissionSample write = ticket.Sample;
+        ObservedLoad load = LoadAt(now);
+        if (!ticket.HasResponse)
+            _window.OnFailed(write, load, IsLastingBacklog(now));
+        else if (LostWrites?.OnResponse(write, AverageBytesInFlight, load.Now) == true)
             (_windowEpoch, _inFlightBytes, _inFlightCount) = (_windowEpoch + 1, 0, 0);
         else
-            _window.OnCompleted(write, LoadAt(now), IsLastingBacklog(now));
+            _window.OnCompleted(write, load, IsLastingBacklog(now));
     }
 
     private void AddHeld(int count, long payloadBytes)
@@ -376,13 +378,13 @@ internal sealed class AdmissionQueue(
             SkipPause(now);
             ObservedLoad load = LoadAt(now);
             _window.Observe(load);
-            LinkedListNode<AdmissionWaiter>? next = ChooseNext(now);
+            LinkedListNode<AdmissionWaiter>? next = ChooseNext(now, load);
             _isDispatching = next is not null;
             return next is null ? null : (Remove(next), CreateTicket(next.Value.Bytes, next.Value.StartedAt, now, load));
         }
     }
 
-    private LinkedListNode<AdmissionWaiter>? ChooseNext(long now)
+    private LinkedListNode<AdmissionWaiter>? ChooseNext(long now, in ObservedLoad load)
     {
         // Overload has not delayed a resumed write, so it is sent even if it is late.
         if (HasRoom && _resumedWaiters.First is { } resumed)
@@ -396,7 +398,7 @@ internal sealed class AdmissionQueue(
         if (HasRoom)
             return _order.ChooseNext(_waiters, IsLastingBacklog(now), WaitMax, now);
         long writeBytes = Math.Max(oldest.Value.Bytes, AverageBytesInFlight);
-        return LostWrites?.IsProbeDue(writeBytes, _window.LowestLatency, time.GetElapsedTime(_createdAt, now)) == true ? oldest : null;
+        return LostWrites?.IsProbeDue(writeBytes, _window.LowestLatency, load.Now) == true ? oldest : null;
     }
 
     // Stops at a late waiter that may exceed the window, and returns it.

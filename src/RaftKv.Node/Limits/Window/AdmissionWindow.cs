@@ -98,6 +98,9 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     // Only the first writes rely on an assumed bandwidth. Later, a slow write may have met other writers' queues on a narrow link.
     private bool IsCold => _statistics.CompletedBytes <= 2 * Math.Max(StepBytes, _lastCompleted.Bytes);
 
+    // Rounded to whole writes, because the cluster also counts each write's envelope, and may apply a small entry of its own in the same batch.
+    private long LightestLoadBytes => (long)((WritesInFlightMin + 0.5) * _lastCompleted.Bytes);
+
     // A queue that is still growing takes longer to drain, so the probe then gets up to twice the limit of the queue.
     private TimeSpan SlowProbeAgeMin => QueueDelayLimitFactor * _queueDelay * Math.Clamp(_saturation.Slowdown - 1, 1, 2);
 
@@ -162,9 +165,13 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
             return;
         if (latency >= timeout / 2)
         {
-            // A growing queue shrinks the window before any write times out. So if the window has room, the write has met a stall or was lost.
-            if (load.InFlightBytes + write.Bytes >= Bytes)
-                Shrink(write, _queueDelay / latency, isLastingBacklog, load.Now);
+            // A window with room is not to blame for a stall or a lost write. But timeouts also keep a restored window from filling.
+            if (load.InFlightBytes + write.Bytes < Bytes && !HasMetQueue(write, load))
+                return;
+            Shrink(write, _queueDelay / latency, isLastingBacklog, load.Now);
+            // Either would restore the window that has caused the timeout.
+            _steadyRate.Forget();
+            _ineffectiveShrinks = default;
         }
         else if (load.ClusterBytes != write.ClusterBytes || !IsMember)
         {
@@ -173,10 +180,14 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         }
     }
 
+    // A stalled cluster completes nothing. A client's write that a later one has passed was lost, whereas a member repeats such a write.
+    private bool HasMetQueue(in AdmissionSample write, in ObservedLoad load) =>
+        load.ClusterBytes != write.ClusterBytes && (IsMember || _lastCompleted.AdmittedAt <= write.AdmittedAt);
+
     private void Observe(in ObservedLoad load, bool hasCompleted)
     {
         LoadedDelay? silence = _silences.Observe(load, hasCompleted, countsOwnSilences: _lastCompleted.Wait > LongWaitMin);
-        bool hasMeasuredBase = _base.Update(silence, WritesInFlightMin * _lastCompleted.Bytes, load.Now);
+        bool hasMeasuredBase = _base.Update(silence, LightestLoadBytes, load.Now);
         TimeSpan probeAge = _probe.AgeAt(load.Now), probeAgeMax = SlowProbeFactorMax * _queueDelay;
         // A restored window would now queue several seconds of writes ahead of the renewals and heartbeats.
         if (_saturation.IsSaturated(load.Now))
@@ -203,7 +214,8 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         long loadBytes = Math.Max(ownBytes, load.ClusterBytes - write.ClusterBytes);
         _statistics.AddLatency(write, latency, loadBytes, load.Now);
         // Restoring would only build the queue again. A client's write can be fast by chance, because it does not wait for earlier ones.
-        if (_steadyRate.OnCompleted(write, ownBytes, load.Now) && IsMember)
+        // No window is restored for more than half of the timeout. TCP delivers in bursts, which can hide such a queue from the detector.
+        if ((_steadyRate.OnCompleted(write, ownBytes, load.Now) && IsMember) || latency > timeout / 2)
             _steadyRate.Forget();
         _saturation.OnCompleted(write, load.Now);
         Observe(load, hasCompleted: true);
