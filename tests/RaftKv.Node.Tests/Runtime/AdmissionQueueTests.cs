@@ -160,7 +160,7 @@ public sealed class AdmissionQueueTests
     // A restored window holds five seconds of the steady load, so it never fills while timeouts make room. A flush time groups the responses, as
     // TCP does, and some seconds of another writer's backlog delay the first write after a cut.
     [Theory]
-    [InlineData(false, 3, 3, 0, 0), InlineData(false, 3, 8, 0.3, 0), InlineData(false, 1, 3, 0.6, 0)]
+    [InlineData(false, 3, 3, 0, 0), InlineData(false, 3, 4.5, 0.3, 0), InlineData(false, 1, 3, 0.6, 0)]
     [InlineData(true, 3, 3, 0.1, 0), InlineData(true, 1, 3, 0.6, 0), InlineData(true, 1, 2, 0, 6)]
     public void Few_writes_time_out_long_after_the_link_has_narrowed(bool areClients, int writerCount, double excess, double flush, int backlog)
     {
