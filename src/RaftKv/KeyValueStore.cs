@@ -367,8 +367,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default)
     {
         _validator.CheckRange(range);
-        OperationCommand command = new(Operation.Delete(range, options));
-        return (DeleteResult)(await _proposer.RunAsync(command, cancellationToken).InPlace()).Operation!;
+        return await _proposer.RunAsync<DeleteResult>(new OperationCommand(Operation.Delete(range, options)), cancellationToken).InPlace();
     }
 
     /// <summary>Deletes one key, in UTF-8.</summary>
@@ -457,6 +456,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             (Reader: _reader, Transaction: transaction), static (read, limit) => read.Reader.TryRead(read.Transaction, limit), answerBytesMax,
             cancellationToken).InPlace();
     }
+
+    /// <summary>Revokes a lease whose keys all lie in the given ranges. Unrelated writes neither wait for it nor delay it.</summary>
+    internal async ValueTask RevokeWithKnownKeysAsync(long id, IReadOnlyList<KeyRange> keys) =>
+        await _proposer.RunAsync(new RevokeLeaseCommand(id) { Keys = keys }, CancellationToken.None).InPlace();
 
     /// <inheritdoc cref="StoreProposer.ProposeIgnoringResultAsync"/>
     internal ValueTask TransactIgnoringResultAsync(Transaction transaction) =>
@@ -741,7 +744,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         transaction,
         transaction.HasTimeToLive
             ? _components.ExpiringWrites.RunAsync<TransactionResult>(transaction, cancellationToken)
-            : _proposer.RunAsync<TransactionResult>(transaction, cancellationToken));
+            : _proposer.RunAsync<TransactionResult>(new OperationCommand(transaction), cancellationToken));
 
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     private async ValueTask<PutResult> DeclareCacheAndPutAsync(
@@ -769,6 +772,6 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     private ValueTask<PutResult> ProposePutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token) => options?.TimeToLive is null
-        ? _proposer.RunAsync(PutCommand.Rent(key, value, options), token)
+        ? _proposer.RunAsync<PutResult>(PutCommand.Rent(key, value, options), token)
         : _components.ExpiringWrites.RunAsync<PutResult>(Operation.Put(key, value, options), token);
 }

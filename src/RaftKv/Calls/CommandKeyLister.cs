@@ -20,7 +20,8 @@ internal static class CommandKeyLister
         GrantLeaseCommand { HasRandomId: true } or CompactCommand or ChangeAlarmCommand => new WriteKeys(),
         GrantLeaseCommand grant => new WriteKeys().AddLease(grant.LeaseId),
         UpdateRecordsCommand => new WriteKeys().AddRecords(),
-        // The keys of a revocation or an erasure are known only when it is applied.
+        RevokeLeaseCommand { Keys: { } keys } revocation => keys.Aggregate(new WriteKeys().AddLease(revocation.LeaseId), Add),
+        // The keys of another revocation or of an erasure are known only when it is applied.
         _ => new WriteKeys().AddEverything(),
     };
 

@@ -43,14 +43,23 @@ internal sealed class GroupDriverRunner(
     // Whether any input other than a tick has arrived since the status was last published.
     private bool _hadInputSinceStatusPublished;
 
+    // Whether the last pump found the member ready and without work, and only messages have been handled since.
+    private bool _isIdle;
+    private bool _isFollower;
+    private bool _hadMessagesSinceTick;
+
     private GroupMemoryUsage _memoryUsage;
     private EntryLimits _entryMemoryLimits;
+
+    // The limits that the current driver has.
+    private EntryLimits? _appliedLimits;
+    private bool _isRecovered;
 
     /// <summary>The current driver. Only the loop may use it.</summary>
     public NodeDriver Driver => _driver;
 
-    /// <summary>Whether an input has been handled since the last <see cref="Pump"/>.</summary>
-    public bool HasInputSinceLastPump { get; private set; }
+    /// <summary>Where <see cref="GroupInputSorter"/> last kept this group.</summary>
+    public int SorterIndex { get; set; }
 
     /// <summary>Whether the group's entries are waiting for memory that other groups hold.</summary>
     public bool IsWaitingForMemory =>
@@ -73,17 +82,30 @@ internal sealed class GroupDriverRunner(
     /// <inheritdoc cref="StartupReplayTracker.Completion"/>
     public Task WhenRecovered => _startupReplayTracker.Completion;
 
+    /// <summary>Puts off a tick until the next input, if the tick can cause no urgent work. That saves loading the driver for it.</summary>
+    /// <param name="hasManyGroups">
+    /// Whether an idle follower's tick may wait for the next heartbeat. If none arrives, the next tick delivers both, so no timeout is late.
+    /// </param>
+    public bool TryDeferTick(bool hasManyGroups)
+    {
+        bool awaitsHeartbeat = hasManyGroups && _isIdle && _hadMessagesSinceTick && _isFollower;
+        if (_isQuiesced ? _deferredTicks == QuiescedTickBatchMax : !awaitsHeartbeat)
+            return false;
+        _hadMessagesSinceTick = false;
+        _deferredTicks++;
+        return true;
+    }
+
+    /// <summary>Handles an input. The caller must call <see cref="Pump"/> afterwards.</summary>
     public void Handle(NodeInput input)
     {
-        if (_isQuiesced && input is TickInput && _deferredTicks < QuiescedTickBatchMax)
-        {
-            _deferredTicks++;
-            return;
-        }
-        (HasInputSinceLastPump, _isQuiesced) = (true, false);
+        _isQuiesced = false;
+        _isIdle &= input is MessagesInput && _deferredTicks == 0;
+        _hadMessagesSinceTick = input is MessagesInput || (_hadMessagesSinceTick && input is not TickInput);
         _drainRequest ??= input as ApplicationDrainStartedInput;
-        for (; _deferredTicks > 0; _deferredTicks--)
-            Dispatch(TickInput.Instance);
+        if (_deferredTicks > 0)
+            Dispatch(TickInput.Instance, count: _deferredTicks);
+        _deferredTicks = 0;
         Dispatch(input);
     }
 
@@ -91,15 +113,22 @@ internal sealed class GroupDriverRunner(
     /// <returns>A quick command that the caller must apply or schedule, or null.</returns>
     public IInlinableWorkItem? Pump()
     {
-        HasInputSinceLastPump = false;
         IInlinableWorkItem? inlineWork = null;
         try
         {
+            // An idle leader gets a heartbeat response from each peer for every tick, and such a response usually causes no work.
+            if (_isIdle && _driver is { StopReason: null, HasOutput: false } && _driver.Applied == _driver.Commit)
+            {
+                _isQuiesced = _driver.IsAtRest;
+                return null;
+            }
             PumpDriver();
             ReportMemoryUsage();
-            _startupReplayTracker.Update(_driver);
-            inlineWork = beginApply(
-                _driver.StopReason is not null || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
+            _isRecovered = _isRecovered || _startupReplayTracker.Update(_driver);
+            if (_driver.StopReason is not null)
+                inlineWork = beginApply(true);
+            else if (_driver.Applied < _driver.Commit)
+                inlineWork = beginApply(_driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
             PublishChanges();
         }
         catch (Exception e)
@@ -155,30 +184,29 @@ internal sealed class GroupDriverRunner(
     {
         bool isStopped = _driver.StopReason is not null;
         RaftStatus lastStatus = publisher.Status.Raft;
-        bool hasHealthChanged = publisher.Status is var publishedStatus
-            && (publishedStatus.IsRebuilding != _driver.IsRebuilding || publishedStatus.IsStateDisputed != _driver.IsStateDisputed
-                || publishedStatus.IsPartiallyRestored != _driver.IsPartiallyRestored
-                || publishedStatus.NotReadyReason != _driver.NotReadyReason || publishedStatus.Health != _driver.Health);
         _isQuiesced = leaseClock is null && _driver.IsAtRest;
         bool becameQuiesced = _isQuiesced && !lastStatus.IsQuiesced;
-        if (_mustPublishStatus || publisher.IsStatusOutdated || hasHealthChanged || becameQuiesced || isStopped
-            || lastStatus.Role != _driver.Role || lastStatus.Leader != _driver.Leader)
+        if (_mustPublishStatus || publisher.IsStatusOutdated || becameQuiesced || isStopped
+            || lastStatus.Role != _driver.Role || lastStatus.Leader != _driver.Leader || HasHealthChangedSince(publisher.Status))
         {
             PublishStatus();
         }
+        _isIdle = leaseClock is null && _driver.Applied == _driver.Commit && publisher.Status.NotReadyReason is null && _driver.HasNoPendingWork;
+        _isFollower = _driver.Role == Role.Follower;
 
-        if (!_handOverCompletion.Task.IsCompleted && _driver.HasHandedOverRoles)
-            _handOverCompletion.SetResult();
+        if (_driver.HasHandedOverRoles)
+            _handOverCompletion.TrySetResult();
         if (isStopped)
             _stopCompletion.TrySetResult();
     }
 
-    private void Dispatch(NodeInput input)
+    private void Dispatch(NodeInput input, int count = 1)
     {
         if (input is TickInput)
         {
             RaftNodeStatus lastStatus = publisher.Status;
-            _mustPublishStatus |= (++_ticksSinceStatusPublished >= StatusRefreshTicks && MayStatusHaveChanged(lastStatus))
+            _ticksSinceStatusPublished += count;
+            _mustPublishStatus |= (_ticksSinceStatusPublished >= StatusRefreshTicks && MayStatusHaveChanged(lastStatus))
                 || HasStatusChangedSince(lastStatus);
         }
         else
@@ -189,13 +217,16 @@ internal sealed class GroupDriverRunner(
         try
         {
             ApplyMemoryLimits();
-            testHooks?.BeforeDriverHandlesInput(input);
-            bool usesLeaseClock = leaseClock is not null && _driver.Role == Role.Leader;
-            if (usesLeaseClock)
-                HandleElapsedTicks(leaseClock!);
-            hasReachedDriver = true;
-            if (!usesLeaseClock || input is not TickInput)
-                _driver.Handle(input);
+            for (int i = 0; i < count; i++)
+            {
+                testHooks?.BeforeDriverHandlesInput(input);
+                bool usesLeaseClock = leaseClock is not null && _driver.Role == Role.Leader;
+                if (usesLeaseClock)
+                    HandleElapsedTicks(leaseClock!);
+                hasReachedDriver = true;
+                if (!usesLeaseClock || input is not TickInput)
+                    _driver.Handle(input);
+            }
         }
         catch (Exception e)
         {
@@ -213,7 +244,11 @@ internal sealed class GroupDriverRunner(
     private void ApplyMemoryLimits()
     {
         _entryMemoryLimits = entryMemoryLimiter.LimitsFor(in _memoryUsage);
-        _driver.Limit(testHooks?.Intercept(in _entryMemoryLimits) ?? _entryMemoryLimits);
+        EntryLimits limits = testHooks?.Intercept(in _entryMemoryLimits) ?? _entryMemoryLimits;
+        if (limits == _appliedLimits)
+            return;
+        _driver.Limit(limits);
+        _appliedLimits = limits;
     }
 
     // A stopped driver reports zero, because it is about to be discarded along with its core's entries.
@@ -224,7 +259,7 @@ internal sealed class GroupDriverRunner(
     private void RestartAfterRepair()
     {
         _driver = createDriver();
-        _mustPublishStatus = true;
+        (_mustPublishStatus, _appliedLimits) = (true, null);
         if (_drainRequest is not null)
             _driver.Handle(_drainRequest);
         _driver.Pump();
@@ -242,6 +277,11 @@ internal sealed class GroupDriverRunner(
     // On a leader, time alone changes which peers count as active, until the group quiesces.
     private bool MayStatusHaveChanged(RaftNodeStatus lastStatus) =>
         _hadInputSinceStatusPublished || (_driver.Role == Role.Leader && !lastStatus.Raft.IsQuiesced);
+
+    private bool HasHealthChangedSince(RaftNodeStatus lastStatus) =>
+        lastStatus.IsRebuilding != _driver.IsRebuilding || lastStatus.IsStateDisputed != _driver.IsStateDisputed
+        || lastStatus.IsPartiallyRestored != _driver.IsPartiallyRestored
+        || lastStatus.NotReadyReason != _driver.NotReadyReason || lastStatus.Health != _driver.Health;
 
     private bool HasStatusChangedSince(RaftNodeStatus lastStatus) =>
         lastStatus.Raft.Term != _driver.Term || lastStatus.Raft.Commit != _driver.Commit || lastStatus.Applied != _driver.Applied

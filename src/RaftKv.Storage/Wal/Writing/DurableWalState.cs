@@ -7,6 +7,7 @@ internal sealed class DurableWalState(RecoveredLog recovered)
     private readonly UnwrittenReleaseRecords _noPendingReleases = new();
 
     private bool _hasUnwrittenRelease;
+    private WalGroupIndex? _lastUsedGroup;
 
     // The oldest segment to keep for the groups' states, until a new segment has repeated them.
     private long _oldestSegmentForStateBlobs = recovered.HasDamagedStartRecords ? recovered.OldestNeededSegment : long.MaxValue;
@@ -26,6 +27,9 @@ internal sealed class DurableWalState(RecoveredLog recovered)
 
     /// <summary>Counts the new segments and the releases. Only these can make a relocation worthwhile.</summary>
     public long LayoutVersion { get; private set; }
+
+    /// <summary>Whether the releases that are not written yet free a segment.</summary>
+    public bool CanFreeSegment => _hasUnwrittenRelease && FindOldestNeededSegment() > RecordedOldestSegment;
 
     /// <summary>Returns the groups that retain sealed segments, beginning with those that retain the most.</summary>
     public List<GroupLogDiskUsage> GetUsageByGroup(long erasedBeforeSegment)
@@ -53,9 +57,10 @@ internal sealed class DurableWalState(RecoveredLog recovered)
 
     public WalGroupIndex GetOrAddGroup(long groupId)
     {
-        if (!Groups.TryGetValue(groupId, out WalGroupIndex? group))
-            Groups.Add(groupId, group = new WalGroupIndex(groupId));
-        return group;
+        // A group's records are consecutive in a write, and groups are never removed.
+        if (_lastUsedGroup?.GroupId != groupId && !Groups.TryGetValue(groupId, out _lastUsedGroup))
+            Groups.Add(groupId, _lastUsedGroup = new WalGroupIndex(groupId));
+        return _lastUsedGroup!;
     }
 
     public void Release(long groupId, long throughIndex)
@@ -92,10 +97,9 @@ internal sealed class DurableWalState(RecoveredLog recovered)
             return _noPendingReleases;
         UnwrittenReleaseRecords releases = new();
         _hasUnwrittenRelease = false;
-        long oldestSequence = Math.Min(_oldestSegmentForStateBlobs, Segments[^1].Header.Sequence);
+        long oldestSequence = FindOldestNeededSegment();
         foreach (WalGroupIndex group in Groups.Values)
         {
-            oldestSequence = Math.Min(oldestSequence, group.OldestNeededSegment);
             if (!group.HasUnwrittenRelease)
                 continue;
             group.HasUnwrittenRelease = false;
@@ -143,13 +147,21 @@ internal sealed class DurableWalState(RecoveredLog recovered)
         return DropReleasedSegments();
     }
 
+    private long FindOldestNeededSegment()
+    {
+        long oldestSequence = Math.Min(_oldestSegmentForStateBlobs, Segments[^1].Header.Sequence);
+        foreach (WalGroupIndex group in Groups.Values)
+            oldestSequence = Math.Min(oldestSequence, group.OldestNeededSegment);
+        return oldestSequence;
+    }
+
     private void ApplyRecord(WalSegment segment, long offset, WalRecordHeader header, ReadOnlySpan<byte> payload)
     {
         WalGroupIndex group = GetOrAddGroup(header.GroupId);
         group.EntryWriteCount = header.EntryWriteCount;
         group.StateWriteCount = header.StateWriteCount;
         if (header.Type == WalRecordType.State)
-            group.StateBlob = payload.ToArray();
+            group.ReplaceStateBlob(payload);
         else if (header.Type == WalRecordType.Repair)
             group.ReplaceEntryLocation(segment, header.Index, header.Tag, offset, header.PayloadLength);
         else if (header.Index >= group.FirstIndex)

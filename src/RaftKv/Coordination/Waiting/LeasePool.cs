@@ -84,13 +84,15 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
     /// Revokes a lease and so deletes its keys. A pending write that uses the lease is rejected if it arrives later, so it leaves no key behind. If
     /// the revocation fails, the lease expires, because it is no longer renewed.
     /// </summary>
-    public async ValueTask DiscardAndRevokeAsync(HeldLease lease)
+    /// <param name="lease">The lease.</param>
+    /// <param name="keys">Ranges that contain every key which the lease has, or may still get from a pending write.</param>
+    public async ValueTask DiscardAndRevokeAsync(HeldLease lease, IReadOnlyList<KeyRange> keys)
     {
         StopRenewingAndNotify(lease, HoldEndReason.Released);
         lease.TrySwitchToHolderContext();
         try
         {
-            await RevokeAsync(lease.Id).OrTimedOut(RevokeTimeout, timeProvider).InPlace();
+            await RevokeIgnoringFailureAsync(lease.Id, keys).OrTimedOut(RevokeTimeout, timeProvider).InPlace();
         }
         catch (TimeoutException)
         {
@@ -98,19 +100,23 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         }
     }
 
+    /// <summary>Revokes a lease that is no longer renewed. A decorator may rename keys, so behind one the revocation counts as all keys.</summary>
+    public ValueTask RevokeAsync(long id, IReadOnlyList<KeyRange> keys) =>
+        store is KeyValueStore member ? member.RevokeWithKnownKeysAsync(id, keys) : store.Leases.RevokeAsync(id);
+
     // The lease has no keys, so nobody needs to wait for its end.
     private async Task RevokeSurplusAsync(HeldLease lease)
     {
         lease.TrySwitchToHolderContext();
         TraceSuppressor.Suppress();
-        await RevokeAsync(lease.Id).InPlace();
+        await RevokeIgnoringFailureAsync(lease.Id, keys: []).InPlace();
     }
 
-    private async Task RevokeAsync(long id)
+    private async Task RevokeIgnoringFailureAsync(long id, IReadOnlyList<KeyRange> keys)
     {
         try
         {
-            await store.Leases.RevokeAsync(id).InPlace();
+            await RevokeAsync(id, keys).InPlace();
         }
         catch (Exception)
         {
@@ -171,6 +177,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         List<HeldLease> lostLeases = [];
         List<HeldLease> leasesToRenew = [];
         List<HeldLease> leasesToMonitor = [];
+        long now = _leaseClock.GetTimestamp();
         lock (_lock)
         {
             foreach (HeldLease lease in _heldLeases)
@@ -183,7 +190,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
                     leasesToMonitor.Add(lease);
             }
             foreach (HeldLease lease in leasesToRenew)
-                lease.RenewalsInFlight++;
+                lease.BeginRenewal(now);
             foreach (HeldLease lease in leasesToMonitor)
                 lease.Hold!.IsKeyWatched = true;
             _heldLeases.ExceptWith(lostLeases);
@@ -199,23 +206,23 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         foreach (HeldLease lease in lostLeases)
             lease.NotifyHolder(HoldEndReason.NotRenewed);
         if (TimerThreadTimeProvider.ForHolds.IsCurrentThread)
-            ThreadScheduler.Instance.RunApplicationCode(ApplicationCodeKind.Renewal, () => StartDueWork(lostLeases, leasesToRenew, leasesToMonitor));
+            ThreadScheduler.Instance.RunApplicationCode(ApplicationCodeKind.Renewal, StartDueWork);
         else
-            StartDueWork(lostLeases, leasesToRenew, leasesToMonitor);
+            StartDueWork();
+
+        // This sends requests, fails waiting calls and writes to the log, so it must not delay the next check of any store's leases.
+        void StartDueWork()
+        {
+            foreach (HeldLease lease in lostLeases)
+                lease.End(HoldEndReason.NotRenewed);
+            foreach (HeldLease lease in leasesToRenew)
+                lease.RunInHolderContext(() => _ = KeepAliveAsync(lease, dueAt: now));
+            foreach (HeldLease lease in leasesToMonitor)
+                lease.RunInHolderContext(() => _ = KeyLossMonitor.WatchAsync(lease.Hold!, timeProvider));
+        }
     }
 
-    // This sends requests, fails waiting calls and writes to the log, so it must not delay the next check of any store's leases.
-    private void StartDueWork(List<HeldLease> lostLeases, List<HeldLease> leasesToRenew, List<HeldLease> leasesToMonitor)
-    {
-        foreach (HeldLease lease in lostLeases)
-            lease.End(HoldEndReason.NotRenewed);
-        foreach (HeldLease lease in leasesToRenew)
-            lease.RunInHolderContext(() => _ = KeepAliveAsync(lease));
-        foreach (HeldLease lease in leasesToMonitor)
-            lease.RunInHolderContext(() => _ = KeyLossMonitor.WatchAsync(lease.Hold!, timeProvider));
-    }
-
-    private async Task KeepAliveAsync(HeldLease lease)
+    private async Task KeepAliveAsync(HeldLease lease, long dueAt)
     {
         TraceSuppressor.Suppress();
         long sentAt = _leaseClock.GetTimestamp();
@@ -238,7 +245,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         }
         lock (_lock)
         {
-            lease.RenewalsInFlight--;
+            lease.EndRenewal(dueAt);
             loss = loss is not null && _heldLeases.Remove(lease) ? loss : null;
         }
         if (loss is not null)
