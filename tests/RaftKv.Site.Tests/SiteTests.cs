@@ -51,7 +51,7 @@ public sealed class SiteTests
             int count = File.ReadLines(file).Count(static line => line == "```mermaid");
             if (count == 0)
                 continue;
-            await visit.OpenAsync(Path.ChangeExtension(Path.GetRelativePath(Docs, file), "html").Replace('\\', '/'));
+            await visit.OpenAsync(Path.ChangeExtension(Path.GetRelativePath(SiteVisit.Root, file), "html").Replace('\\', '/'));
             // Mermaid also draws an error as a picture, but only a diagram gets the title that its source gives it.
             ILocator diagrams = visit.Page.Locator("article .mermaid > svg:has(> title)");
             await Expect(diagrams, $"Each diagram of {file} needs valid syntax and an accTitle.").ToHaveCountAsync(count);
