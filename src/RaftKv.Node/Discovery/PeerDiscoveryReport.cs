@@ -63,7 +63,7 @@ internal sealed record PeerDiscoveryReport
     public int? PodOrdinal { get; init; }
 
     /// <summary>The node's committed voters, or null. It is sent only together with <see cref="DiscoveryInfo"/>.</summary>
-    public HistoryNotice? History { get; init; }
+    public SplitBrainNotice? SplitBrainNotice { get; init; }
 
     /// <summary>Whether a configuration has this node, with this incarnation, as a voter.</summary>
     public bool IsVoterIn(Configuration configuration) => configuration.IsVoter(Node) && configuration.IncarnationOf(Node) == Incarnation;

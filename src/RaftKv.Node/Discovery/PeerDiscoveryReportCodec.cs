@@ -53,8 +53,8 @@ internal static class PeerDiscoveryReportCodec
             WriteField(writer, Encoding.UTF8.GetBytes(discoveryInfo.DialedAddress));
             WriteField(writer, Encoding.UTF8.GetBytes(report.Zone ?? ""));
             writer.Write(report.PodOrdinal ?? -1);
-            if (report.History is { } history)
-                WriteField(writer, history.Encode());
+            if (report.SplitBrainNotice is { } notice)
+                WriteField(writer, notice.Encode());
         }
 
         return stream.ToArray();
@@ -107,7 +107,7 @@ internal static class PeerDiscoveryReportCodec
             DiscoveryInfo = HasMore(reader) ? ReadDiscoveryInfo(reader) : null,
             Zone = HasMore(reader) && ReadText(reader) is { Length: > 0 } zone ? zone : null,
             PodOrdinal = HasMore(reader) && reader.ReadInt32() is >= 0 and var ordinal ? ordinal : null,
-            History = HasMore(reader) ? HistoryNotice.Decode(ReadField(reader)) : null,
+            SplitBrainNotice = HasMore(reader) ? SplitBrainNotice.Decode(ReadField(reader)) : null,
         };
     }
 

@@ -28,7 +28,7 @@ public sealed class NodeDriver
     private readonly FormerWitnessCoordinator _formerWitness;
     private readonly RaftReadyDispatcher _readyDispatcher;
     private readonly ReadinessTracker _readiness;
-    private readonly HistoryCoordinator? _history;
+    private readonly SplitBrainCoordinator? _splitBrain;
 
     // Null if the transport retains messages after Send returns.
     private readonly InFlightReadyTracker? _inFlightReadies;
@@ -50,8 +50,10 @@ public sealed class NodeDriver
         _formerWitness = new FormerWitnessCoordinator(_context, _components, _stopCoordinator);
         _readiness = new ReadinessTracker(_context, _components, _stopCoordinator, _formerWitness);
         _inFlightReadies = transport.KeepsMessages ? null : new InFlightReadyTracker(core);
-        _history = options.Integrity.History is { } history ? new HistoryCoordinator(_context, _components, _stopCoordinator, history) : null;
-        _readyDispatcher = new RaftReadyDispatcher(_context, _components, _inFlightReadies, _stopCoordinator, _history);
+        _splitBrain = options.Integrity.SplitBrain is { } records
+            ? new SplitBrainCoordinator(_context, _components, _stopCoordinator, records)
+            : null;
+        _readyDispatcher = new RaftReadyDispatcher(_context, _components, _inFlightReadies, _stopCoordinator, _splitBrain);
         options.MembersChanged?.Invoke(initialStatus.Configuration);
         if (!_stopCoordinator.StopIfFormatUnsupported(initialStatus.Configuration) && !_repairCoordinator.StartIfNeeded(initialStatus.Configuration)
             && !IsWaitingForPeers)
@@ -83,12 +85,12 @@ public sealed class NodeDriver
     /// Whether the log repair or state rebuild has finished. This driver then does nothing more, and a new driver with a new session continues from
     /// the repaired log and state.
     /// </summary>
-    public bool IsMended => (_repairCoordinator.IsFinished || _history is { NeedsNewDriver: true }) && StopReason is null;
+    public bool IsMended => (_repairCoordinator.IsFinished || _splitBrain is { NeedsNewDriver: true }) && StopReason is null;
 
-    /// <inheritdoc cref="HistoryCoordinator.QuestionsList"/>
-    internal bool QuestionsList => _history is { QuestionsList: true };
+    /// <inheritdoc cref="SplitBrainCoordinator.QuestionsList"/>
+    internal bool QuestionsList => _splitBrain is { QuestionsList: true };
 
-    private bool IsWaitingForPeers => _history is { IsWaiting: true };
+    private bool IsWaitingForPeers => _splitBrain is { IsWaiting: true };
 
     /// <summary>Why the member is not ready, or null if it is. A ready member has caught up and has its intended role.</summary>
     public string? NotReadyReason => _readiness.GetNotReadyReason();
@@ -175,7 +177,7 @@ public sealed class NodeDriver
             _stopCoordinator.OnDrained(drainCompleted);
         else if (input is ShutdownTimeoutInput)
             _components.ShutdownCoordinator.EndGracePeriod();
-        else if (_history?.Intercept(input) == true)
+        else if (_splitBrain?.Intercept(input) == true)
             return;
         else if (_components.ActiveRepair is { } repair)
             _repairCoordinator.HandleInputDuringRepair(input, repair);
@@ -194,7 +196,7 @@ public sealed class NodeDriver
     {
         if (StopReason is null)
             _stopCoordinator.AdvanceClusterShutdown();
-        if (StopReason is null && _history?.TryEndWait() == true)
+        if (StopReason is null && _splitBrain?.TryEndWait() == true)
             CampaignIfSoleVoter(_core.Status);
         if (StopReason is not null || _components.SnapshotCoordinator.IsInstalling || _components.ActiveRepair is not null || IsWaitingForPeers)
             return;
@@ -309,7 +311,7 @@ public sealed class NodeDriver
             case StateFetchedInput fetchedSnapshot when _stopCoordinator.StopIfFormatUnsupported(fetchedSnapshot.Description.Configuration):
                 break;
             case StateFetchedInput fetchedSnapshot when _core.ShouldInstallSnapshot(fetchedSnapshot.Description.Position):
-                _history?.Origins.BeforeSnapshotInstall();
+                _splitBrain?.Origins.BeforeSnapshotInstall();
                 _components.SnapshotCoordinator.Handle(input);
                 break;
             default:
@@ -325,7 +327,7 @@ public sealed class NodeDriver
             _components.SnapshotCoordinator.ReceiveWhileInstalling(message);
             return;
         }
-        if (_history?.MayReceive(message) == false || _formerWitness.Intercept(message))
+        if (_splitBrain?.MayReceive(message) == false || _formerWitness.Intercept(message))
             return;
         _components.Membership.OnMessageFrom(message.From);
         _components.Requests.CatchUpTracker.OnMessage(message);
@@ -391,7 +393,7 @@ public sealed class NodeDriver
 
     private void HandleSnapshotInstalled()
     {
-        _history?.Origins.OnSnapshotInstalled();
+        _splitBrain?.Origins.OnSnapshotInstalled();
         _components.SnapshotCoordinator.CompleteInstall();
         _components.DivergenceDetector.OnStateReplaced();
         _components.Requests.OnSnapshotInstalled();

@@ -9,7 +9,7 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 internal sealed class RaftReadyDispatcher(
     DriverContext context, DriverComponents components, InFlightReadyTracker? inFlightReadies, MemberStopCoordinator stopCoordinator,
-    HistoryCoordinator? history)
+    SplitBrainCoordinator? splitBrain)
 {
     private readonly RaftEventDispatcher _eventDispatcher = new(context, components, stopCoordinator);
 
@@ -23,7 +23,7 @@ internal sealed class RaftReadyDispatcher(
         // The leader sends appends in parallel with its own write (thesis 10.2.1). Votes and acknowledgements wait for the write.
         foreach (Message message in ready.SendNow.Span)
         {
-            if (history?.MayExchangeWith(message.To) != false)
+            if (splitBrain?.MayExchangeWith(message.To) != false)
                 context.Transport.Send(message);
         }
         bool isSentToLog = ready.Persist is not null || ready.SendAfterPersist.Length > 0;
@@ -59,7 +59,7 @@ internal sealed class RaftReadyDispatcher(
         {
             if (raftEvent is not ConfigurationChanged change)
                 continue;
-            history?.BeforeStoring(change.Configuration);
+            splitBrain?.BeforeStoring(change.Configuration);
             context.DataGap?.OnConfigurationChanged(change.Index, change.Configuration);
             if (context.Core.Role != Role.Leader)
                 context.Options.Connections.BeforeStoringConfiguration?.Invoke(context.Core.Leader, change.Configuration);

@@ -35,10 +35,10 @@ internal interface IClusterIdentityTracker
     /// <summary>Records the statement of a node that dials this member in order to send it messages, and so has it in its list of members.</summary>
     void RecordHello(MemberIdentityInfo? identityInfo);
 
-    /// <summary>Records the <see cref="HistorySupport"/> in a statement that has just arrived, or that a member sends no statement.</summary>
-    void RecordHistorySupport(NodeId member, MemberIdentityInfo? identityInfo);
+    /// <summary>Records the <see cref="SplitBrainCheckSupport"/> in a statement that has just arrived, or that a member sends no statement.</summary>
+    void RecordOriginsDigest(NodeId member, MemberIdentityInfo? identityInfo);
 
-    /// <summary>Records that nothing listens at a member's address, so that no start waits for its history.</summary>
+    /// <summary>Records that nothing listens at a member's address, so that no start waits for its answer.</summary>
     void RecordClosedPort(NodeId member);
 
     /// <summary>Notes whether a process has accepted a connection at a member's address and has not finished the handshake.</summary>

@@ -170,7 +170,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     /// <summary>After <see cref="Start"/>, waits for the peers if the start depends on their lists. Closes the group if that fails.</summary>
     /// <exception cref="RaftKvException">The start is refused.</exception>
     public Task ConfirmStartAsync(CancellationToken cancellationToken) =>
-        _driverFactory.History is { PendingRefusal: not null } history ? AwaitProofAsync(history, cancellationToken) : Task.CompletedTask;
+        _driverFactory.SplitBrain is { PendingRefusal: not null } records ? AwaitProofAsync(records, cancellationToken) : Task.CompletedTask;
 
     public void Post(NodeInput input)
     {
@@ -243,12 +243,12 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             await closeStateMachine().InPlace();
     }
 
-    private async Task AwaitProofAsync(GroupHistory history, CancellationToken cancellationToken)
+    private async Task AwaitProofAsync(SplitBrainRecords records, CancellationToken cancellationToken)
     {
         // The caller goes on to open a store, which must not delay the loop.
         await DedicatedThreadContext.RunOnNewThreadAsync("RaftKv opening", () =>
-            Task.WaitAny(history.WhenListIsOutdated.OrCanceled(cancellationToken), _driverRunner.WhenStopped)).InPlace();
-        if (history.WhenListIsOutdated.IsCompleted)
+            Task.WaitAny(records.WhenListIsOutdated.OrCanceled(cancellationToken), _driverRunner.WhenStopped)).InPlace();
+        if (records.WhenListIsOutdated.IsCompleted)
             return;
         await DisposeAsync().InPlace();
         cancellationToken.ThrowIfCancellationRequested();

@@ -50,7 +50,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         MemoryBudget = new MemoryBudget(options.MemoryBytesMax, options.PayloadBytesMax);
         JoinedClusters = new JoinedClusterMarkers(directory.Root);
         Origins = new OriginMarkers(directory.Root);
-        PeerHistories = new PeerHistoryTable(Origins);
+        PeerOrigins = new PeerOriginTable(Origins);
         long createdAt = IdentityFile.LastWriteUnixSeconds(directory.Root);
         Executor CreateExecutor(ExecutorKind kind) => Scheduler.CreateExecutor(kind, $"{options.ClusterId}/{options.NodeId}", FaultAllGroups);
         _loopThread = CreateExecutor(ExecutorKind.Loop);
@@ -71,7 +71,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflictReporter)
         {
             IsLeader = () => FindGroup(default)?.Status is { StopReason: null, Raft.Role: Role.Leader },
-            PeerHistories = PeerHistories,
+            PeerOrigins = PeerOrigins,
         };
         try
         {
@@ -140,7 +140,7 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     public OriginMarkers Origins { get; }
 
-    public PeerHistoryTable PeerHistories { get; }
+    public PeerOriginTable PeerOrigins { get; }
 
     public MemoryBudget MemoryBudget { get; }
 

@@ -24,7 +24,7 @@ internal sealed class NodeDriverFactory(
     public StartPlan RecoveryPlan { get; private set; }
 
     /// <summary>What the last driver created knows for its checks for a split brain.</summary>
-    public GroupHistory History { get; private set; } = null!;
+    public SplitBrainRecords SplitBrain { get; private set; } = null!;
 
     /// <summary>The incarnation of the last driver created.</summary>
     public long LastDriverIncarnation { get; private set; }
@@ -54,7 +54,7 @@ internal sealed class NodeDriverFactory(
         // Each driver gets a new session, so that it does not receive the results of the previous driver's requests.
         long sessionId = host.Scheduler.NextRandom();
         machineRunner.Applier.Begin(sessionId, restoredState);
-        History.ExamineList(restoredState, isIntact);
+        SplitBrain.ExamineList(restoredState, isIntact);
         MemberListRecorder memberLists = _memberLists = new(id, host, new MemberIncarnation(options.NodeId, incarnation), restoredState, markers);
         InitialStateGuard? initialStateGuard = CreateInitialStateGuard(restoredState, markers);
         RaftCore core = new(CreateCoreOptions(sessionId, incarnation, initialStateGuard, dataGap), restoredState, _random);
@@ -141,7 +141,7 @@ internal sealed class NodeDriverFactory(
         plan = StartPolicy.PlanSecondLeader(markers).Then(StartPolicy.AskBeforeRefusing(plan, canAskPeers));
         if (plan.IsRefusal)
             throw CreateRefusal(plan.Reason);
-        History = new GroupHistory(id, host, entryStore, markers, SharesHost)
+        SplitBrain = new SplitBrainRecords(id, host, entryStore, markers, SharesHost)
         {
             PendingRefusal = plan.Action == StartAction.AskPeers ? CreateRefusal(plan.Reason) : null,
         };
@@ -184,7 +184,7 @@ internal sealed class NodeDriverFactory(
     {
         DataGap = dataGap,
         SetLogAndStateAside = logSink.SetLogAndStateAside,
-        History = History,
+        SplitBrain = SplitBrain,
         RefuseEmptyMember = initialStateGuard is null ? null : initialStateGuard.RefuseEmptyMember,
         FirstSliceStart = Store?.Integrity.NextSliceStart ?? default,
         GetStateDamage = Store is null ? null : () => machineRunner.StateCorruptionError,

@@ -26,8 +26,8 @@ internal sealed class SimulatedHandshake(SimulatedCluster cluster, SimulatedNode
         _informedPeers[peerId] = peer.BootNumber;
         if (!isInformed)
         {
-            peerTracker.RecordHistorySupport(node.Id, ownTracker.GetOwnIdentityToSend(peerId));
-            ownTracker.RecordHistorySupport(peerId, peerTracker.GetOwnIdentityToSend(node.Id));
+            peerTracker.RecordOriginsDigest(node.Id, ownTracker.GetOwnIdentityToSend(peerId));
+            ownTracker.RecordOriginsDigest(peerId, peerTracker.GetOwnIdentityToSend(node.Id));
         }
         if (cluster.Options.ForcedClusterId is not null)
         {

@@ -3,8 +3,8 @@ namespace RaftKv.Node.Driver;
 /// <summary>How a driver learns whether the state machine's state is complete and undamaged.</summary>
 internal sealed class DriverIntegrityOptions
 {
-    /// <summary>Null if the driver does not compare its history with its peers'.</summary>
-    public IGroupHistory? History { get; init; }
+    /// <summary>Null if the driver does not check for a split brain.</summary>
+    public ISplitBrainRecords? SplitBrain { get; init; }
 
     /// <summary>Null if the driver does not look for missing commands.</summary>
     public Persistence.DataGapTracker? DataGap { get; init; }

@@ -129,7 +129,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     }
 
     private bool MayHaveQuorumWithout(IReadOnlyCollection<NodeId> members) =>
-        _options.Integrity.History is { IsListOutdated: true } || EntryRepair.HasQuorumWithout(configuration, members);
+        _options.Integrity.SplitBrain is { IsListOutdated: true } || EntryRepair.HasQuorumWithout(configuration, members);
 
     private bool IsIrreparable => _damage.IsDoubtful || _peersWithoutEntries.Count == _peers.Length || (HasStableLeader && HasTimedOut);
 

@@ -19,7 +19,7 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
     private const int BytesPerGroup = 3 * sizeof(long);
 
     /// <summary>
-    /// The digest of the sender's origins, in 8 bytes after the groups. Null if its build does not respond to a <see cref="HistoryNotice"/>.
+    /// The digest of the sender's origins, in 8 bytes after the groups. Null if its build does not respond to a <see cref="SplitBrainNotice"/>.
     /// </summary>
     public long? OriginsDigest { get; init; }
 

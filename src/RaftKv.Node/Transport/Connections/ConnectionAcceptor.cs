@@ -204,7 +204,7 @@ internal sealed class ConnectionAcceptor(
         // These dialers may not be members, so their connections are not tracked as established.
         if (hello.Purpose is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator)
             return connectionHandler.Serve(connection, hello.Purpose, peer, remoteAddress, stopping);
-        options.IdentityTracker?.RecordHistorySupport(peer, hello.IdentityInfo);
+        options.IdentityTracker?.RecordOriginsDigest(peer, hello.IdentityInfo);
         TrackEstablishedConnection(peer, hello.Purpose, connection);
         try
         {

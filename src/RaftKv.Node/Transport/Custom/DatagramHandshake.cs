@@ -28,7 +28,7 @@ internal sealed class DatagramHandshake(CustomTransportOptions options, Listenin
         {
             peer.EndRound(connectedPeers.ContainsKey(node));
             if (peer.IgnoresRequests)
-                options.IdentityTracker.RecordHistorySupport(node, identityInfo: null);
+                options.IdentityTracker.RecordOriginsDigest(node, identityInfo: null);
             SendHello(node, peer);
         }
     }
@@ -71,7 +71,7 @@ internal sealed class DatagramHandshake(CustomTransportOptions options, Listenin
         {
             return;
         }
-        options.IdentityTracker.RecordHistorySupport(from, identity);
+        options.IdentityTracker.RecordOriginsDigest(from, identity);
         // An empty non-member is accepted, because only a membership notice can tell it that the cluster exists.
         peer.OnGreeting(greeting.Id, options.IdentityTracker.FindClusterMismatch(from, identity, allowsEmptyNonMember: true));
         options.IdentityTracker.RecordHello(identity);

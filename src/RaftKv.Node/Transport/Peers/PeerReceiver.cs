@@ -182,7 +182,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
         if (!MemberIdentityInfo.TryDecode(body, out MemberIdentityInfo? identityInfo) || identityInfo is null)
             return false;
         connection.PeerIdentity = identityInfo;
-        options.IdentityTracker?.RecordHistorySupport(peer, identityInfo);
+        options.IdentityTracker?.RecordOriginsDigest(peer, identityInfo);
         if (options.IdentityTracker?.FindClusterMismatch(peer, identityInfo) is not { } mismatch)
             return true;
         connection.Close(mismatch);

@@ -267,7 +267,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration registration =
                 _stopCancellation.Token.UnsafeRegister(static state => ((PeerConnection)state!).Close(NotNeededCloseReason), connection);
-            _options.IdentityTracker?.RecordHistorySupport(_peer, connection.PeerIdentity);
+            _options.IdentityTracker?.RecordOriginsDigest(_peer, connection.PeerIdentity);
             _options.ConnectionLog.PeerConnected(_peer, PeerAddress);
             _unreachableReason = null;
             _backoff.Reset();

@@ -117,8 +117,8 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
         PeerDiscoveryReport? response = null;
         RunFinderUnderLock(finder =>
         {
-            response = finder.RespondToProbe(request, ownAddress) with { History = DescribeHistory() };
-            CompareHistories(response, request);
+            response = finder.RespondToProbe(request, ownAddress) with { SplitBrainNotice = CreateSplitBrainNotice() };
+            CheckForSplitBrain(response, request);
         });
         return response;
     }
@@ -128,15 +128,18 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     void IPeerFinderHost.StartDiscoveryLookup() =>
         _network!.StartLookup((addresses, failure) => RunFinderUnderLock(finder => finder.OnLookupCompleted(addresses, failure)));
 
-    void IPeerFinderHost.SendProbe(string address, PeerDiscoveryReport request) =>
-        _network!.StartProbe(address, request with { History = DescribeHistory() }, (response, localAddressOrFailure) => RunFinderUnderLock(finder =>
+    void IPeerFinderHost.SendProbe(string address, PeerDiscoveryReport request)
+    {
+        PeerDiscoveryReport probe = request with { SplitBrainNotice = CreateSplitBrainNotice() };
+        _network!.StartProbe(address, probe, (response, localAddressOrFailure) => RunFinderUnderLock(finder =>
         {
             if (response is null)
                 finder.OnProbeFailed(address, localAddressOrFailure);
             else
                 finder.OnProbeResponse(address, response, localAddressOrFailure);
-            CompareHistories(request, response);
+            CheckForSplitBrain(request, response);
         }));
+    }
 
     void IPeerFinderHost.PersistProposalBinding(PeerDiscoveryReport report) => BootstrapProposalFile.Write(_directory, report);
 
@@ -170,25 +173,26 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     void IPeerFinderHost.ReportDuplicateNodeId(PeerDiscoveryReport other) =>
         _conflictReporter.ReportDuplicateMemberId($"the other one is at {other.AdvertisedAddress}", wasFoundByProbe: true);
 
-    private HistoryNotice? DescribeHistory()
+    private SplitBrainNotice? CreateSplitBrainNotice()
     {
         if (Group.Status is not { IsRepairing: false, IsRebuilding: false, StopReason: null, Raft: var raft }
             || raft.Commit < raft.ConfigurationIndex)
             return null;
         bool leadsAlone = raft.Role == Role.Leader && _dependencies!.QuestionsList();
-        return new HistoryNotice(HistoryNoticeKind.Probe, raft.Term, raft.Leader) { AloneSince = leadsAlone ? raft.ConfigurationIndex : default }
+        LogIndex aloneSince = leadsAlone ? raft.ConfigurationIndex : default;
+        return new SplitBrainNotice(SplitBrainNoticeKind.Probe, raft.Term, raft.Leader) { AloneSince = aloneSince }
             .WithCommitted(raft.Commit, raft.Configuration);
     }
 
     // Two leaders may never connect, because neither accepts the other as a new peer or at a new address. But they probe each other.
-    private void CompareHistories(PeerDiscoveryReport own, PeerDiscoveryReport? peer)
+    private void CheckForSplitBrain(PeerDiscoveryReport own, PeerDiscoveryReport? peer)
     {
-        if (peer?.History is not { } history || peer.Node == own.Node)
+        if (peer?.SplitBrainNotice is not { } notice || peer.Node == own.Node)
             return;
-        if (peer.DiscoveryInfo is { IsDiscovered: true } && DescribeHistory()?.Refutes(peer.Node, history) == true)
+        if (peer.DiscoveryInfo is { IsDiscovered: true } && CreateSplitBrainNotice()?.Refutes(peer.Node, notice) == true)
             _conflictReporter.ReportSecondLeader(Group.Id, peer.Node);
         if (own.DiscoveryInfo is { IsDiscovered: true } && _dependencies!.QuestionsList())
-            _host.WorkThreads.Enqueue(() => _dependencies.PostInput(new ReportHeardInput(peer.Node, history.Encode())));
+            _host.WorkThreads.Enqueue(() => _dependencies.PostInput(new ReportHeardInput(peer.Node, notice.Encode())));
     }
 
     // An exception means that the binding could not be written, or a bug. It stops the node but not the process.

@@ -49,7 +49,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     public Action OnClaimedByOtherCluster { set => _onClaimedByOtherCluster = value; }
 
     /// <summary>The origins of this host and its peers. Without it, statements have no digest.</summary>
-    public PeerHistoryTable? PeerHistories { private get; init; }
+    public PeerOriginTable? PeerOrigins { private get; init; }
 
     public string? ExistingClusterMessage
     {
@@ -165,9 +165,9 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         }
     }
 
-    public void RecordHistorySupport(NodeId member, MemberIdentityInfo? identityInfo) => PeerHistories?.Record(member, identityInfo?.OriginsDigest);
+    public void RecordOriginsDigest(NodeId member, MemberIdentityInfo? identityInfo) => PeerOrigins?.Record(member, identityInfo?.OriginsDigest);
 
-    public void RecordClosedPort(NodeId member) => PeerHistories?.SetAbsent(member, isAbsent: true);
+    public void RecordClosedPort(NodeId member) => PeerOrigins?.SetAbsent(member, isAbsent: true);
 
     /// <summary>Sends the peers a statement with the new digest.</summary>
     public void OnOriginChanged() => OnIdentityChanged();
@@ -216,7 +216,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
             // Omit the extra rows if there are no groups, because a statement without rows means that the directory is empty.
             return new MemberIdentityInfo(processInstanceId, groups.Length == 0 ? [] : [.. groups, .. extraRows])
             {
-                OriginsDigest = PeerHistories?.OwnDigest,
+                OriginsDigest = PeerOrigins?.OwnDigest,
             };
         }
     }

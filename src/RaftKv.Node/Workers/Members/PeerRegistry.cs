@@ -64,7 +64,10 @@ internal sealed class PeerRegistry
             return;
         lock (_lock)
         {
-            if (_unreachablePeers.Keys.Count(_memberAddresses.TryNextAddress) > 0)
+            bool hasChanged = false;
+            foreach (NodeId peer in _unreachablePeers.Keys)
+                hasChanged |= _memberAddresses.TryNextAddress(peer);
+            if (hasChanged)
                 UpdateTransport();
             _unreachablePeers.Clear();
         }

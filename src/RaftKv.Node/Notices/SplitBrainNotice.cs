@@ -4,8 +4,8 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node;
 
-/// <summary>The first byte of a <see cref="HistoryNotice"/>. The lower numbers belong to the other reports.</summary>
-internal enum HistoryNoticeKind : byte
+/// <summary>The first byte of a <see cref="SplitBrainNotice"/>. The lower numbers belong to the other reports.</summary>
+internal enum SplitBrainNoticeKind : byte
 {
     Query = 4,
     Response = 5,
@@ -14,8 +14,8 @@ internal enum HistoryNoticeKind : byte
     Probe = 6,
 }
 
-/// <summary>What a member knows of its group's history: where it began, and who has voted lately. See docs/internals/wire.md.</summary>
-internal sealed record HistoryNotice(HistoryNoticeKind Kind, Term Term, NodeId Leader)
+/// <summary>Where a member's copy of the group began, and who has voted lately. See docs/internals/wire.md.</summary>
+internal sealed record SplitBrainNotice(SplitBrainNoticeKind Kind, Term Term, NodeId Leader)
 {
     /// <summary>The session of the member that sent the query.</summary>
     public long Session { get; init; }
@@ -35,14 +35,14 @@ internal sealed record HistoryNotice(HistoryNoticeKind Kind, Term Term, NodeId L
     public GroupOrigin Origin { get; init; } = GroupOrigin.Unknown;
 
     /// <summary>Returns null if the bytes are another report, or are malformed. Trailing bytes are ignored.</summary>
-    public static HistoryNotice? Decode(ReadOnlySpan<byte> bytes)
+    public static SplitBrainNotice? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes is not [>= (byte)HistoryNoticeKind.Query and <= (byte)HistoryNoticeKind.Probe, ..])
+        if (bytes is not [>= (byte)SplitBrainNoticeKind.Query and <= (byte)SplitBrainNoticeKind.Probe, ..])
             return null;
         using BinaryReader reader = new(new MemoryStream(bytes.ToArray()));
         try
         {
-            HistoryNotice notice = new((HistoryNoticeKind)reader.ReadByte(), new Term(reader.ReadInt64()), new NodeId(reader.ReadInt64()))
+            SplitBrainNotice notice = new((SplitBrainNoticeKind)reader.ReadByte(), new Term(reader.ReadInt64()), new NodeId(reader.ReadInt64()))
             {
                 Session = reader.ReadInt64(),
                 CommittedIndex = new LogIndex(reader.ReadInt64()),
@@ -74,7 +74,7 @@ internal sealed record HistoryNotice(HistoryNoticeKind Kind, Term Term, NodeId L
         return stream.ToArray();
     }
 
-    public HistoryNotice WithCommitted(LogIndex index, Configuration configuration) =>
+    public SplitBrainNotice WithCommitted(LogIndex index, Configuration configuration) =>
         this with { CommittedIndex = index, Identity = configuration.Identity, Voters = configuration.Voters.ToArray() };
 
     /// <summary>Whether the sender is in the cluster with the given identity, and knows another voter than the given member.</summary>
@@ -83,6 +83,6 @@ internal sealed record HistoryNotice(HistoryNoticeKind Kind, Term Term, NodeId L
     /// <summary>
     /// Whether this notice shows that the sender of a claim is not the sole voter. A claim of the current leader in its term was only delayed.
     /// </summary>
-    public bool Refutes(NodeId sender, HistoryNotice claim) => claim.AloneSince > LogIndex.Zero && CommittedIndex >= claim.AloneSince
+    public bool Refutes(NodeId sender, SplitBrainNotice claim) => claim.AloneSince > LogIndex.Zero && CommittedIndex >= claim.AloneSince
         && HasVoterBesides(sender, claim.Identity) && (Leader != sender || Term != claim.Term);
 }

@@ -4,7 +4,7 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>Sends and responds to the queries of <see cref="OutdatedListGuard"/> and <see cref="OriginGuard"/>.</summary>
-internal sealed class HistoryExchange(DriverContext context, IGroupHistory history)
+internal sealed class SplitBrainExchange(DriverContext context, ISplitBrainRecords records)
 {
     private readonly Dictionary<NodeId, long> _lastQueryTicks = [];
 
@@ -23,23 +23,23 @@ internal sealed class HistoryExchange(DriverContext context, IGroupHistory histo
         if (_lastQueryTicks.TryGetValue(peer, out long tick) && (tick == CurrentTick || !context.Transport.PeerFormats.ContainsKey(peer)))
             return;
         _lastQueryTicks[peer] = CurrentTick;
-        Send(peer, Describe(HistoryNoticeKind.Query, context.Options.Session) with { AloneSince = aloneSince });
+        Send(peer, Describe(SplitBrainNoticeKind.Query, context.Options.Session) with { AloneSince = aloneSince });
     }
 
-    public void Respond(NodeId peer, HistoryNotice query)
+    public void Respond(NodeId peer, SplitBrainNotice query)
     {
-        HistoryNotice response = Describe(HistoryNoticeKind.Response, query.Session);
+        SplitBrainNotice response = Describe(SplitBrainNoticeKind.Response, query.Session);
         if (response.Refutes(peer, query))
-            history.ReportSecondLeader(peer);
+            records.ReportSecondLeader(peer);
         Send(peer, response);
     }
 
-    private void Send(NodeId peer, HistoryNotice notice) =>
+    private void Send(NodeId peer, SplitBrainNotice notice) =>
         context.Transport.SendDatagram(peer, ReportHeardInput.DatagramChannelOf(context.Options.Group), notice.Encode());
 
-    private HistoryNotice Describe(HistoryNoticeKind kind, long session)
+    private SplitBrainNotice Describe(SplitBrainNoticeKind kind, long session)
     {
-        HistoryNotice notice = new(kind, context.Core.Term, context.Core.Leader) { Session = session, Origin = history.Origin };
+        SplitBrainNotice notice = new(kind, context.Core.Term, context.Core.Leader) { Session = session, Origin = records.Origin };
         // A core that waits for a repair has only a placeholder, whose list need not be committed.
         if (!context.Options.Damage.IsNone || context.Options.IsDistrusted)
             return notice;

@@ -2,8 +2,8 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>What a driver needs from its directory and its host to compare its history with its peers'. Setters are durable.</summary>
-internal interface IGroupHistory
+/// <summary>What a driver needs from its directory and its host to detect a split brain. Setters are durable.</summary>
+internal interface ISplitBrainRecords
 {
     GroupOrigin Origin { get; set; }
 
@@ -25,7 +25,7 @@ internal interface IGroupHistory
     /// <summary>Whether the member has led alone after a restart, so that its log and state may have writes that the cluster lacks.</summary>
     bool HasLedAlone { get; set; }
 
-    HistorySupport SupportOf(NodeId peer);
+    SplitBrainCheckSupport SupportOf(NodeId peer);
 
     /// <summary>Whether a peer refuses connections, or a group of this host has waited for it in vain.</summary>
     bool IsAbsent(NodeId peer);

@@ -23,18 +23,19 @@ internal sealed class OutdatedListGuard
     private const int ClearedPeersMax = 4096;
 
     private readonly NodeDriverOptions _options;
-    private readonly IGroupHistory _history;
-    private readonly HistoryExchange _exchange;
+    private readonly ISplitBrainRecords _records;
+    private readonly SplitBrainExchange _exchange;
     private readonly Configuration _initialList;
     private readonly LogIndex _questionedSince;
     private readonly SortedSet<NodeId> _awaitedPeers;
     private readonly HashSet<NodeId> _clearedPeers = [];
     private long? _rivalSinceTick;
 
-    public OutdatedListGuard(NodeDriverOptions options, IGroupHistory history, HistoryExchange exchange, Configuration list, LogIndex questionedSince)
+    public OutdatedListGuard(
+        NodeDriverOptions options, ISplitBrainRecords records, SplitBrainExchange exchange, Configuration list, LogIndex questionedSince)
     {
         _options = options;
-        _history = history;
+        _records = records;
         _exchange = exchange;
         _initialList = list;
         _questionedSince = questionedSince;
@@ -45,17 +46,17 @@ internal sealed class OutdatedListGuard
     public bool IsWaiting { get; private set; } = true;
 
     /// <summary>Whether the member may have accepted writes on the questioned list.</summary>
-    public bool MayHaveServed => _history.HasLedAlone || (!IsWaiting && _options.Damage.IsNone);
+    public bool MayHaveServed => _records.HasLedAlone || (!IsWaiting && _options.Damage.IsNone);
 
     /// <summary>Repeats the queries. Returns true when the wait ends. It leaves a first request half of its time.</summary>
     public bool TryEndWait()
     {
         bool hasTimedOut = _exchange.CurrentTick >= Math.Min(WaitElectionTimeouts * _options.ElectionTicks, _options.RequestTicks / 2);
-        _awaitedPeers.RemoveWhere(peer => _history.IsAbsent(peer) || _history.SupportOf(peer) == HistorySupport.None);
+        _awaitedPeers.RemoveWhere(peer => _records.IsAbsent(peer) || _records.SupportOf(peer) == SplitBrainCheckSupport.None);
         foreach (NodeId peer in _awaitedPeers)
         {
             if (hasTimedOut)
-                _history.SetAbsent(peer, isAbsent: true);
+                _records.SetAbsent(peer, isAbsent: true);
             else
                 Query(peer);
         }
@@ -66,28 +67,28 @@ internal sealed class OutdatedListGuard
     /// <summary>Whether Raft messages and lists may pass to and from a peer. If not, the peer is asked.</summary>
     public bool Allows(NodeId peer)
     {
-        if (_clearedPeers.Contains(peer) || _history.SupportOf(peer) == HistorySupport.None)
+        if (_clearedPeers.Contains(peer) || _records.SupportOf(peer) == SplitBrainCheckSupport.None)
             return true;
         Query(peer);
         return false;
     }
 
     /// <summary>Whether a peer has a committed list that this log lacks. For a damaged log, it must also allow the repair.</summary>
-    public bool IsProof(HistoryNotice notice) =>
+    public bool IsProof(SplitBrainNotice notice) =>
         notice.HasVoterBesides(_options.Self, _initialList.Identity) && notice.CommittedIndex >= _questionedSince
         && (_options.Damage.IsNone || (2 * notice.Voters.Count(voter => voter != _options.Self) > notice.Voters.Count));
 
     /// <summary>Handles a notice that is no proof.</summary>
-    public void OnNotice(NodeId peer, HistoryNotice notice)
+    public void OnNotice(NodeId peer, SplitBrainNotice notice)
     {
         // This log may have released the entries that would show the conflict. Another leader proves nothing, but must not go unreported.
         bool followsRival = _options.Damage.IsNone && notice.HasVoterBesides(_options.Self, _initialList.Identity)
             && notice.Leader != NodeId.None && notice.Leader != _options.Self;
         if (followsRival && _exchange.CurrentTick - (_rivalSinceTick ??= _exchange.CurrentTick) >= RivalElectionTimeouts * _options.ElectionTicks)
-            _history.ReportSecondLeader(_options.Self);
-        if (notice.Kind != HistoryNoticeKind.Response || notice.Session != _options.Session)
+            _records.ReportSecondLeader(_options.Self);
+        if (notice.Kind != SplitBrainNoticeKind.Response || notice.Session != _options.Session)
             return;
-        _history.SetAbsent(peer, isAbsent: false);
+        _records.SetAbsent(peer, isAbsent: false);
         _awaitedPeers.Remove(peer);
         if (_clearedPeers.Count == ClearedPeersMax)
             _clearedPeers.Clear();

@@ -3,8 +3,8 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Tracks, for all groups of a host, which peers respond to a <see cref="HistoryNotice"/>. Thread-safe.</summary>
-internal sealed class PeerHistoryTable(OriginMarkers origins)
+/// <summary>Tracks, for all groups of a host, which peers respond to a <see cref="SplitBrainNotice"/>. Thread-safe.</summary>
+internal sealed class PeerOriginTable(OriginMarkers origins)
 {
     // Bounds the memory that a sender with many node IDs can use. The oldest handshake is dropped first.
     private const int PeersMax = 4096;
@@ -27,13 +27,13 @@ internal sealed class PeerHistoryTable(OriginMarkers origins)
         }
     }
 
-    public HistorySupport SupportOf(NodeId peer)
+    public SplitBrainCheckSupport SupportOf(NodeId peer)
     {
         lock (_lock)
         {
-            return !_digests.TryGetValue(peer, out long? digest) ? HistorySupport.Unknown
-                : digest is null ? HistorySupport.None
-                : digest == OwnDigest ? HistorySupport.SameOrigins : HistorySupport.OtherOrigins;
+            return !_digests.TryGetValue(peer, out long? digest) ? SplitBrainCheckSupport.Unknown
+                : digest is null ? SplitBrainCheckSupport.None
+                : digest == OwnDigest ? SplitBrainCheckSupport.SameOrigins : SplitBrainCheckSupport.OtherOrigins;
         }
     }
 

@@ -1,7 +1,7 @@
 namespace RaftKv.Node;
 
-/// <summary>What a peer's handshake says about the need for a <see cref="HistoryNotice"/>.</summary>
-internal enum HistorySupport
+/// <summary>What a peer's handshake says about the need for a <see cref="SplitBrainNotice"/>.</summary>
+internal enum SplitBrainCheckSupport
 {
     /// <summary>There has been no handshake yet.</summary>
     Unknown,

@@ -6,7 +6,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Connects one driver's checks for a split brain to the data directory and the host.</summary>
-internal sealed class GroupHistory(GroupId group, HostRuntime host, EntryStore log, MarkerFacts markers, bool sharesHost) : IGroupHistory
+internal sealed class SplitBrainRecords(GroupId group, HostRuntime host, EntryStore log, MarkerFacts markers, bool sharesHost) : ISplitBrainRecords
 {
     private readonly SplitBrainMarkers _markerFiles = new(host.RootDirectory, group, log, host.Incarnation);
     private readonly TaskCompletionSource _listOutdated = new();
@@ -64,11 +64,11 @@ internal sealed class GroupHistory(GroupId group, HostRuntime host, EntryStore l
         HasLedAlone &= QuestionedSince is not null;
     }
 
-    public HistorySupport SupportOf(NodeId peer) => host.PeerHistories.SupportOf(peer);
+    public SplitBrainCheckSupport SupportOf(NodeId peer) => host.PeerOrigins.SupportOf(peer);
 
-    public bool IsAbsent(NodeId peer) => host.PeerHistories.IsAbsent(peer);
+    public bool IsAbsent(NodeId peer) => host.PeerOrigins.IsAbsent(peer);
 
-    public void SetAbsent(NodeId peer, bool isAbsent) => host.PeerHistories.SetAbsent(peer, isAbsent);
+    public void SetAbsent(NodeId peer, bool isAbsent) => host.PeerOrigins.SetAbsent(peer, isAbsent);
 
     // The driver has given the log's thread no write yet, so the loop may write.
     public void MarkListOutdated()

@@ -5,26 +5,27 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Driver;
 
 /// <summary>Passes inputs through <see cref="OutdatedListGuard"/> and <see cref="OriginGuard"/>, and acts on their findings.</summary>
-internal sealed class HistoryCoordinator
+internal sealed class SplitBrainCoordinator
 {
     private readonly DriverContext _context;
     private readonly DriverComponents _components;
     private readonly MemberStopCoordinator _stopCoordinator;
-    private readonly IGroupHistory _history;
-    private readonly HistoryExchange _exchange;
+    private readonly ISplitBrainRecords _records;
+    private readonly SplitBrainExchange _exchange;
     private volatile OutdatedListGuard? _listGuard;
 
-    public HistoryCoordinator(DriverContext context, DriverComponents components, MemberStopCoordinator stopCoordinator, IGroupHistory history)
+    public SplitBrainCoordinator(
+        DriverContext context, DriverComponents components, MemberStopCoordinator stopCoordinator, ISplitBrainRecords records)
     {
         _context = context;
         _components = components;
         _stopCoordinator = stopCoordinator;
-        _history = history;
-        _exchange = new HistoryExchange(context, history);
-        Origins = new OriginGuard(context, history, _exchange);
-        if (history.QuestionedSince is not { } since)
+        _records = records;
+        _exchange = new SplitBrainExchange(context, records);
+        Origins = new OriginGuard(context, records, _exchange);
+        if (records.QuestionedSince is not { } since)
             return;
-        _listGuard = new OutdatedListGuard(context.Options, history, _exchange, components.Membership.Configuration, since);
+        _listGuard = new OutdatedListGuard(context.Options, records, _exchange, components.Membership.Configuration, since);
         if (components.Membership.Configuration.Members().Length == 1)
             TryEndWait();
     }
@@ -45,7 +46,7 @@ internal sealed class HistoryCoordinator
     {
         if (input is TickInput)
             _exchange.Tick();
-        if (input is ReportHeardInput report && HistoryNotice.Decode(report.Report.Span) is { } notice)
+        if (input is ReportHeardInput report && SplitBrainNotice.Decode(report.Report.Span) is { } notice)
         {
             OnNotice(report.From, notice);
             return true;
@@ -66,7 +67,7 @@ internal sealed class HistoryCoordinator
     {
         if (NeedsNewDriver || _listGuard is not { IsWaiting: true } guard || !guard.TryEndWait())
             return false;
-        if (_history.PendingRefusal is { } refusal)
+        if (_records.PendingRefusal is { } refusal)
             _stopCoordinator.StopImmediately(refusal);
         if (!_context.Options.Damage.IsNone)
             _listGuard = null;
@@ -91,12 +92,12 @@ internal sealed class HistoryCoordinator
         if (list.Voters is not [var voter] || voter != _context.Options.Self)
         {
             _listGuard = null;
-            _history.HasLedAlone = false;
+            _records.HasLedAlone = false;
         }
         // Without peers in its list, the next start does not wait, and so is never repaired automatically. A lone member thus needs no record.
         else if (_listGuard is not null && !list.Learners.IsEmpty)
         {
-            _history.HasLedAlone = true;
+            _records.HasLedAlone = true;
         }
     }
 
@@ -104,7 +105,7 @@ internal sealed class HistoryCoordinator
     private bool InterceptWhileWaiting(NodeInput input)
     {
         if (input is PeerGoneInput gone)
-            _history.SetAbsent(gone.Peer, isAbsent: true);
+            _records.SetAbsent(gone.Peer, isAbsent: true);
         else if (input is StopInput)
             _stopCoordinator.StopImmediately(NodeErrorFactory.Stopped());
         else if (NeedsNewDriver)
@@ -114,16 +115,16 @@ internal sealed class HistoryCoordinator
         return true;
     }
 
-    private void OnNotice(NodeId from, HistoryNotice notice)
+    private void OnNotice(NodeId from, SplitBrainNotice notice)
     {
-        if (notice.Kind == HistoryNoticeKind.Query)
+        if (notice.Kind == SplitBrainNoticeKind.Query)
         {
             _exchange.Respond(from, notice);
             // A quiesced member would go on reporting a leader that is gone.
             _context.Core.Wake();
             return;
         }
-        if (notice.Kind == HistoryNoticeKind.Response)
+        if (notice.Kind == SplitBrainNoticeKind.Response)
             Origins.OnResponse(from, notice);
         if (NeedsNewDriver || _listGuard is not { } guard)
             return;
@@ -133,12 +134,12 @@ internal sealed class HistoryCoordinator
         }
         else if (guard.MayHaveServed)
         {
-            _stopCoordinator.StopImmediately(_history.RefuseAsSecondLeader());
+            _stopCoordinator.StopImmediately(_records.RefuseAsSecondLeader());
         }
         else
         {
             _stopCoordinator.FailRequests(NodeErrorFactory.RepairingLog(stallReason: null));
-            _history.MarkListOutdated();
+            _records.MarkListOutdated();
             NeedsNewDriver = true;
         }
     }

@@ -4,12 +4,12 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Tests.Transport;
 
 /// <summary>Source: docs/internals/wire.md, "Histories".</summary>
-public sealed class HistoryNoticeTests
+public sealed class SplitBrainNoticeTests
 {
     private const string Encoded = "05" + "0100000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000" + "0500000000000000"
         + "0600000000000000" + "05656D707479" + "0100" + "0700000000000000";
 
-    private static readonly HistoryNotice Notice = new(HistoryNoticeKind.Response, new Term(1), new NodeId(2))
+    private static readonly SplitBrainNotice Notice = new(SplitBrainNoticeKind.Response, new Term(1), new NodeId(2))
     {
         Session = 3,
         CommittedIndex = new LogIndex(4),
@@ -23,7 +23,7 @@ public sealed class HistoryNoticeTests
     public void A_notice_has_the_documented_bytes_and_may_be_extended()
     {
         Assert.Equal(Encoded, Convert.ToHexString(Notice.Encode()));
-        Assert.Equal(Notice.Encode(), HistoryNotice.Decode([.. Notice.Encode(), 9])!.Encode());
+        Assert.Equal(Notice.Encode(), SplitBrainNotice.Decode([.. Notice.Encode(), 9])!.Encode());
     }
 
     [Fact]
@@ -31,8 +31,8 @@ public sealed class HistoryNoticeTests
     {
         byte[] bytes = Notice.Encode();
 
-        Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Null(HistoryNotice.Decode(bytes.AsSpan(0, length))));
-        Assert.Null(HistoryNotice.Decode((Notice with { Origin = new GroupOrigin("a/b") }).Encode()));
+        Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Null(SplitBrainNotice.Decode(bytes.AsSpan(0, length))));
+        Assert.Null(SplitBrainNotice.Decode((Notice with { Origin = new GroupOrigin("a/b") }).Encode()));
     }
 
     [Theory]
