@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Counts the groups that have each node at each address, and chooses the one address at which the node is dialed. Not thread-safe.</summary>
+/// <summary>Counts the groups that have each node at each address, and chooses the address to dial. Not thread-safe.</summary>
 /// <remarks>
 /// Groups disagree while a move is applied one group at a time, and for ever if a group has missed it. Neither the order nor the number of the groups
 /// shows which address is right, so an address is kept while it works. The cost of an update does not depend on the number of groups.
