@@ -128,17 +128,17 @@ internal sealed class StoreProposer(
         {
             if (write.Deadline.HasPassed)
                 throw queues.Timeout.CreateTimeoutError(WriteOutcome.NotApplied);
-            (StoreResult Result, bool MayHaveRun) response;
+            (StoreResult result, bool mayHaveRun) = (default, false);
             try
             {
-                response = (DecodeResult(await SendAsync(write).InPlace()), false);
+                result = DecodeResult(await SendAsync(write).InPlace());
             }
             catch (RaftKvException failure) when (CanRetry(write, failure))
             {
-                response = await RetryAsync(write, failure).InPlace();
+                (result, mayHaveRun) = await RetryAsync(write, failure).InPlace();
             }
-            if (EndAttempt(write, response.Result, response.MayHaveRun, wasRejected))
-                return convertResult(response.Result);
+            if (EndAttempt(write, result, mayHaveRun, wasRejected))
+                return convertResult(result);
             write.DetachFromCaller();
         }
         return convertResult(new StoreResult { Status = StoreCommandStatus.SessionEvicted, Revision = 0, CompactedRevision = 0 });
