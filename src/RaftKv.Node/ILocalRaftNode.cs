@@ -1,5 +1,6 @@
 using RaftKv.Node.Limits;
 using RaftKv.Node.Workers;
+using RaftKv.Raft;
 
 namespace RaftKv.Node;
 
@@ -22,6 +23,9 @@ internal interface ILocalRaftNode : IRaftNode
     /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
     ValueTask<CommandResult> ProposeAdmittedAsync(
         ReadOnlyMemory<byte> payload, AdmissionTicket ticket, bool completesOnCommit, CancellationToken cancellationToken);
+
+    /// <summary>As <see cref="IRaftNode.SendDatagram"/>. If the connection is backed up, a copy also takes the urgent connection.</summary>
+    void SendUrgentDatagram(NodeId to, ReadOnlyMemory<byte> datagram, Func<ReadOnlyMemory<byte>> encodeCopy);
 
     /// <summary>Adds a write that the caller's own queue has refused to the node's metrics.</summary>
     void CountRefusedWrite();

@@ -308,6 +308,12 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
 
     long ILocalRaftNode.AppliedBytes => _runtime.Host.Services.AppliedBytes.Read();
 
+    void ILocalRaftNode.SendUrgentDatagram(NodeId to, ReadOnlyMemory<byte> datagram, Func<ReadOnlyMemory<byte>> encodeCopy)
+    {
+        _runtime.Host.Transport.SendUrgentCopy(to, Group, encodeCopy);
+        SendDatagram(to, datagram);
+    }
+
     ValueTask<CommandResult> ILocalRaftNode.ProposeAdmittedAsync(
         ReadOnlyMemory<byte> payload, AdmissionTicket ticket, bool completesOnCommit, CancellationToken cancellationToken) =>
         StartProposal(payload, ticket, completesOnCommit, cancellationToken);

@@ -173,6 +173,15 @@ internal sealed class LazyRaftNode : IStoreNode
 
     public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram) => _node?.SendDatagram(to, datagram);
 
+    /// <inheritdoc cref="ILocalRaftNode.SendUrgentDatagram"/>
+    public void SendUrgentDatagram(NodeId to, ReadOnlyMemory<byte> datagram, Func<ReadOnlyMemory<byte>> encodeCopy)
+    {
+        if (ConcreteNode is { } node)
+            node.SendUrgentDatagram(to, datagram, encodeCopy);
+        else
+            SendDatagram(to, datagram);
+    }
+
     public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver)
     {
         _datagramReceiver = receiver;

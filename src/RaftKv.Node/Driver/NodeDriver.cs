@@ -240,7 +240,7 @@ public sealed class NodeDriver
                 break;
             case MessagesInput messagesInput:
                 for (int i = 0; i < messagesInput.Messages.Count; i++)
-                    ReceiveRaftMessage(messagesInput.Messages[i]);
+                    ReceiveRaftMessage(messagesInput.Messages[i], messagesInput.AreUrgentCopies);
                 break;
             case MembershipInput change:
                 _components.Membership.AddChangeRequest(change, _state.CurrentTick, _core);
@@ -318,8 +318,10 @@ public sealed class NodeDriver
         }
     }
 
-    private void ReceiveRaftMessage(Message message)
+    private void ReceiveRaftMessage(Message message, bool isUrgentCopy)
     {
+        if (!_components.Requests.CatchUpTracker.HeartbeatCopies.Accepts(message, isUrgentCopy))
+            return;
         if (_components.SnapshotCoordinator.IsInstalling)
         {
             _components.SnapshotCoordinator.ReceiveWhileInstalling(message);

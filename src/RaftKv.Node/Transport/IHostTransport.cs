@@ -32,6 +32,11 @@ internal interface IHostTransport : ITransport
     {
     }
 
+    /// <summary>Sends a copy of a datagram on the urgent connection, if the main one is backed up. Only then is the copy encoded.</summary>
+    void SendUrgentCopy(NodeId to, GroupId group, Func<ReadOnlyMemory<byte>> encodeDatagram)
+    {
+    }
+
     /// <summary>Describes which peers are unreachable and why. Empty if all are reachable.</summary>
     string DescribeUnreachablePeers() => "";
 

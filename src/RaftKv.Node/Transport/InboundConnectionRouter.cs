@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
@@ -28,6 +29,8 @@ internal sealed class InboundConnectionRouter(
                 return _operatorServer.Serve(connection, remoteAddress, stopping);
             case ConnectionPurpose.Snapshot:
                 return snapshotServer.Serve(connection, from, stopping);
+            case ConnectionPurpose.UrgentMessages:
+                return findSender(from) is { } sender ? ReceiveUrgentCopies(connection, from, sender.InboundConnections) : "";
             default:
                 options.ConnectionLog.PeerAccepted(from, remoteAddress);
                 return ReceiveMessages(connection, from, stopping);
@@ -41,13 +44,32 @@ internal sealed class InboundConnectionRouter(
         sender?.SkipReconnectBackoff();
         try
         {
-            FrameReadStatus status = new PeerReceiver(options, from, connection, receiver).Run(stopping);
+            FrameReadStatus status = new PeerReceiver(options, from, connection, receiver, sender?.InboundConnections.MainConnection).Run(stopping);
             return status == FrameReadStatus.NeedMore ? "" : connection.CloseReason ?? FrameReader.DescribeFailure(status);
         }
         finally
         {
             sender?.InboundConnections.OnClosed();
             findSender(from)?.SkipReconnectBackoff();
+        }
+    }
+
+    private string ReceiveUrgentCopies(PeerConnection connection, NodeId from, InboundConnectionTracker inbound)
+    {
+        inbound.OnOpened(connection.PeerHasLeaseReads);
+        try
+        {
+            FrameReadStatus status = new UrgentPeerReceiver(options, from, connection, receiver, inbound.MainConnection).Run();
+            return status == FrameReadStatus.NeedMore ? "" : connection.CloseReason ?? FrameReader.DescribeFailure(status);
+        }
+        catch (Exception e) when (e is IOException or SocketException)
+        {
+            // The main connection reports whatever has ended both, and the dialer reports the loss of this one alone.
+            return "";
+        }
+        finally
+        {
+            inbound.OnClosed();
         }
     }
 }

@@ -11,7 +11,7 @@ namespace RaftKv.Node.Transport;
 
 /// <summary>
 /// The TCP transport. Messages use one connection for each pair of members and direction, and each snapshot transfer uses another.
-/// docs/internals/wire.md has the format.
+/// The transport of a node also opens a connection for heartbeats. docs/internals/wire.md has the format.
 /// </summary>
 public sealed class TcpTransport : ITransport, IHostTransport, IMembershipForwarder, IAsyncDisposable
 {
@@ -209,6 +209,9 @@ public sealed class TcpTransport : ITransport, IHostTransport, IMembershipForwar
 
     /// <inheritdoc/>
     public void StopFetching(GroupId group) => _snapshotFetchManager.CancelFetch(group);
+
+    void IHostTransport.SendUrgentCopy(NodeId to, GroupId group, Func<ReadOnlyMemory<byte>> encodeDatagram) =>
+        _senders.GetValueOrDefault(to)?.SendUrgentCopy(group, encodeDatagram);
 
     void IHostTransport.SetAlwaysConnectedPeers(IReadOnlyCollection<NodeId> peers)
     {

@@ -38,6 +38,13 @@ public sealed class TcpTransportOptions
     /// <summary>Whether this member serves reads under a leader lease. The setting is sent to its peers.</summary>
     internal bool UsesLeaseReads { get; init; }
 
+    /// <summary>Receives the messages of urgent connections.</summary>
+    /// <value>Default null: none is opened or accepted.</value>
+    internal IUrgentReceiver? UrgentReceiver { get; init; }
+
+    /// <summary>The node's shortest election timeout.</summary>
+    internal TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(1);
+
     /// <summary>The certificates for mutual TLS on all connections between members.</summary>
     /// <value>Default null: no TLS. All members must agree on it.</value>
     public ICertificateSource? Certificates { get; init; }

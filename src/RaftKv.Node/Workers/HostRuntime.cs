@@ -429,6 +429,8 @@ internal sealed class HostRuntime : IHostMetricsSource
             Peers = options.Members,
             Formats = options.SupportedLogFormats,
             UsesLeaseReads = options.LeaseReads,
+            UrgentReceiver = receiver,
+            ElectionTimeout = options.TickInterval * options.ElectionTicks,
             Listener = listener!,
             ConnectionProvider = options.Connections,
             Certificates = options.Certificates,

@@ -25,6 +25,9 @@ internal static class ScenarioGenerator
         "refuse", "reject", "replace", "rollout", "rot", "slow", "stop", "storepower", "strays", "transfer", "weather", "wipe", "writefails",
     ];
 
+    /// <summary>The faults of a single connection, which <see cref="SwarmOptions"/> draws separately.</summary>
+    public static IReadOnlyList<string> ConnectionFaultNames { get; } = ["breakmain", "breakurgent", "stallmain", "stallurgent"];
+
     private static readonly SortedSet<string> FaultsThatMayHitAddedMembers = new(StringComparer.Ordinal)
     {
         "copy", "crash", "demote", "distort", "downgrade", "isolate", "kill", "leave", "logloses", "logrot", "logstrays", "loses", "pause",
@@ -83,6 +86,7 @@ internal static class ScenarioGenerator
         {
             "clock" => FormatInvariant($"clock {member} {50 + random.Next(150)}"),
             "clog" or "cut" or "refuse" or "reject" => FormatInvariant($"{faultName} {member} {otherMember}"),
+            _ when ConnectionFaultNames.Contains(faultName) => FormatInvariant($"{faultName} {member} {otherMember}"),
             "activate" or "come" => faultName,
             "jump" => FormatInvariant($"jump {member} {1 + random.Next(60)}"),
             "part" => FormatInvariant($"part {1 + random.Next((1 << memberCount) - 1)}"),
@@ -119,6 +123,7 @@ internal static class ScenarioGenerator
         "downgrade" => [FormatInvariant($"upgrade {member}")],
         "installpower" => ["revive"],
         "cut" or "clog" or "isolate" or "part" or "reject" => ["mend"],
+        _ when ConnectionFaultNames.Contains(faultName) => ["mend"],
         "fill" => [FormatInvariant($"empty {member}")],
         "hang" => [FormatInvariant($"unhang {member}")],
         "pause" => [FormatInvariant($"resume {member}")],

@@ -51,6 +51,10 @@ public sealed class SwarmOptions
             else if (randomFraction < 0.55)
                 faultRates[fault] = 1 + (random.NextDouble() * 2);
         }
+        // These are frequent in a few runs, because an urgent connection carries nothing unless its main one has a fault too.
+        SplittableRandom connectionRandom = random.Fork("connections");
+        foreach (string fault in connectionRandom.Chance(0.15) ? ScenarioGenerator.ConnectionFaultNames : [])
+            faultRates[fault] = 0.3 + (connectionRandom.NextDouble() * 2);
         // Some runs have no faults at all, because then everything must succeed.
         if (random.Chance(0.02))
             faultRates.Clear();

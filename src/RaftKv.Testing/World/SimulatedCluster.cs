@@ -23,7 +23,10 @@ public sealed class SimulatedCluster
         ArgumentNullException.ThrowIfNull(options);
         Options = options;
         Random = new SplittableRandom(options.Seed);
-        Network = new SimulatedNetwork(Events, Random.Fork("network"), Trace, Node);
+        Network = new SimulatedNetwork(Events, Random.Fork("network"), Trace, Node)
+        {
+            ElectionTimeout = TimeSpan.FromMicroseconds(options.TickMicros * new RaftOptions { Self = default }.ElectionTicks),
+        };
         PeerDirectory = options.Peers is null ? null : new SimulatedPeerDirectory(this, options.Peers);
         foreach (NodeId id in Enumerable.Range(1, options.Members).Select(i => new NodeId(i)))
             _nodes.Add(new SimulatedNode(this, id, isInitialMember: true, ForkRandomFor(id)) { Zone = options.Peers?.ZoneOf(id) });

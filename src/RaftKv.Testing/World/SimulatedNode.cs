@@ -382,6 +382,8 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
 
     void ISimulatedNetworkMember.Receive(Message message) => _process?.Receive(message);
 
+    void ISimulatedNetworkMember.ReceiveUrgentCopy(Message message) => _process?.ReceiveUrgentCopy(message);
+
     void ISimulatedNetworkMember.ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) =>
         _process?.ReceiveDatagram(from, group, datagram);
 

@@ -181,6 +181,9 @@ internal sealed class SimulatedProcess
     /// <summary>Delivers a message. A paused process gets it when it resumes.</summary>
     public void Receive(Message message) => RunOrDefer(() => _ = _transportSetup.Receiver.ReceiveAsync([message], CancellationToken.None).AsTask());
 
+    /// <inheritdoc cref="Receive"/>
+    public void ReceiveUrgentCopy(Message message) => RunOrDefer(() => ((IUrgentReceiver)_transportSetup.Receiver).ReceiveUrgentCopies([message]));
+
     /// <summary>Delivers a datagram. A paused process gets it when it resumes.</summary>
     public void ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) =>
         RunOrDefer(() => _transportSetup.Receiver.DatagramHeard(from, group, datagram));

@@ -90,6 +90,9 @@ internal sealed class SimulatedRaftNode(
 
     public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram) => innerNode.SendDatagram(to, datagram);
 
+    public void SendUrgentDatagram(NodeId to, ReadOnlyMemory<byte> datagram, Func<ReadOnlyMemory<byte>> encodeCopy) =>
+        Inner.SendUrgentDatagram(to, datagram, encodeCopy);
+
     public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => innerNode.ReceiveDatagrams(receiver);
 
     /// <summary>Makes a call inside the process, as soon as it is not paused. Exactly one of the callbacks runs, as a later event.</summary>

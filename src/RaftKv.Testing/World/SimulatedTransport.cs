@@ -60,6 +60,12 @@ internal class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, 
             NetworkTo(to)?.SendDatagram(node.Id, to, group, datagram);
     }
 
+    public void SendUrgentCopy(NodeId to, GroupId group, Func<ReadOnlyMemory<byte>> encodeDatagram)
+    {
+        if (to != node.Id)
+            NetworkTo(to)?.SendUrgentCopy(node.Id, to, group, encodeDatagram);
+    }
+
     public void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink) =>
         Network?.StartSnapshotFetch(node.Id, group, order, sink, work =>
         {

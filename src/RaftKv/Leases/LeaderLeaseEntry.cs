@@ -49,6 +49,9 @@ internal sealed class LeaderLeaseEntry
 
     public long TimeToLiveMillis { get; }
 
+    /// <summary>The lease has lost no key after this revision.</summary>
+    public long KeyDetachedRevision { get; set; }
+
     public bool ExpiresDuringDowntime => TtlLeaseIdRange.Contains(Id);
 
     /// <summary>When the lease expires.</summary>

@@ -14,4 +14,8 @@ internal enum LeaseRequestOutcome : byte
 }
 
 /// <summary>The leader's response about one lease. Times are in milliseconds.</summary>
-internal readonly record struct LeaderLeaseResponse(LeaseRequestOutcome Outcome, long TimeToLiveMillis, long RemainingMillis);
+internal readonly record struct LeaderLeaseResponse(LeaseRequestOutcome Outcome, long TimeToLiveMillis, long RemainingMillis)
+{
+    /// <summary>The lease has lost no key after this revision. Only the urgent copy of a response has it, because that passes the deletion.</summary>
+    public long KeyDetachedRevision { get; init; }
+}

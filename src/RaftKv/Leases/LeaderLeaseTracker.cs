@@ -90,11 +90,21 @@ internal sealed class LeaderLeaseTracker
         }
     }
 
-    /// <summary>Notes that leases have lost a key.</summary>
-    public void OnKeysDetached(IReadOnlyCollection<long> leaseIds)
+    /// <summary>Notes that leases have lost a key, at or before a revision.</summary>
+    public void OnKeysDetached(IReadOnlyCollection<long> leaseIds, long revision)
     {
         foreach (long leaseId in leaseIds)
+        {
             _unusedLeases.AddCandidate(leaseId);
+            _table.Find(leaseId)?.KeyDetachedRevision = revision;
+        }
+    }
+
+    /// <summary>Notes that any of the leases may have lost a key up to a revision, because the store does not record when.</summary>
+    public void AssumeKeysDetachedUpTo(long revision)
+    {
+        foreach (LeaderLeaseEntry entry in _table.Entries)
+            entry.KeyDetachedRevision = revision;
     }
 
     /// <summary>Notes that the format with the cluster's clock is active.</summary>
@@ -183,6 +193,9 @@ internal sealed class LeaderLeaseTracker
         ? new LeaderLeaseResponse(
             LeaseRequestOutcome.Alive, entry.TimeToLiveMillis,
             Math.Max(0, entry.DeadlineLocalMillis - _localClock.Now().MillisOnClockOfLease(leaseId)))
+        {
+            KeyDetachedRevision = entry.KeyDetachedRevision,
+        }
         : new LeaderLeaseResponse(LeaseRequestOutcome.NotFound, 0, 0);
 
     /// <summary>

@@ -44,6 +44,7 @@ internal sealed class LeaseManager
     private List<LeaseCall> _callsAwaitingQuorum = [];
     private int _confirmationsInFlight;
     private bool _isProposalInFlight;
+    private long _lastKeyDetachedRevision;
 
     public LeaseManager(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, int requestBytesMax, TimeProvider? customLeaseClock)
     {
@@ -62,6 +63,9 @@ internal sealed class LeaseManager
 
     /// <summary>Whether a log entry of the lease manager is in flight.</summary>
     public bool IsProposalInFlight => Volatile.Read(ref _isProposalInFlight);
+
+    /// <summary>The revision that this member has applied.</summary>
+    public long AppliedRevision => _machine.RevisionSignal.Revision;
 
     private bool HasClusterClock => MachineFormat.HasClusterClock(_node.Status.ActiveFormat.Machine);
 
@@ -119,7 +123,10 @@ internal sealed class LeaseManager
     public void OnKeysDetached(IReadOnlyCollection<long> leaseIds)
     {
         lock (_lock)
-            _tracker?.OnKeysDetached(leaseIds);
+        {
+            _lastKeyDetachedRevision = _machine.Store.Revision;
+            _tracker?.OnKeysDetached(leaseIds, _lastKeyDetachedRevision);
+        }
     }
 
     /// <summary>Handles a message from another member.</summary>
@@ -291,6 +298,8 @@ internal sealed class LeaseManager
                 LeaderLeaseTracker tracker = new(
                     _localClock, storedLeases, lastClockRecord.Reading, _clockEstimator.OffsetFromLocalClock, HasClusterClock);
                 _bufferedUpdates.ForEach(apply => apply(tracker));
+                // A batch reports its detached keys before it publishes its revision.
+                tracker.AssumeKeysDetachedUpTo(Math.Max(AppliedRevision, _lastKeyDetachedRevision));
                 (_tracker, _bufferedUpdates) = (tracker, []);
                 HandleDeferredCalls(tracker);
             }

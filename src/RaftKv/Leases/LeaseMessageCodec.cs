@@ -8,6 +8,7 @@ namespace RaftKv.Leases;
 /// <remarks>
 /// <code>version: 1 byte (1), kind: 1 byte (1 request, 2 response), number: 8 bytes, count: varint, then for each
 /// request: lease: 8 bytes, whether to renew it: 1 byte; response: verdict: 1 byte, time to live and remaining: varints, milliseconds.</code>
+/// Kind 6 is the urgent copy of a response. It adds <see cref="LeaderLeaseResponse.KeyDetachedRevision"/> to each, as a varint.
 /// </remarks>
 internal static class LeaseMessageCodec
 {
@@ -17,6 +18,7 @@ internal static class LeaseMessageCodec
     private const byte Version = 1;
     private const byte RequestKind = 1;
     private const byte ResponseKind = 2;
+    private const byte ResponseCopyKind = 6;
 
     public static ReadOnlyMemory<byte> EncodeRequest(long requestId, IReadOnlyList<LeaseCall> calls) => FieldWriter.MeasureAndWrite(writer =>
     {
@@ -28,15 +30,17 @@ internal static class LeaseMessageCodec
         }
     });
 
-    public static ReadOnlyMemory<byte> EncodeResponse(long requestId, IReadOnlyList<LeaderLeaseResponse> responses) => FieldWriter.MeasureAndWrite(
-        writer =>
+    public static ReadOnlyMemory<byte> EncodeResponse(long requestId, IReadOnlyList<LeaderLeaseResponse> responses, bool isUrgentCopy) =>
+        FieldWriter.MeasureAndWrite(writer =>
     {
-        WriteHeader(writer, ResponseKind, requestId, responses.Count);
+        WriteHeader(writer, isUrgentCopy ? ResponseCopyKind : ResponseKind, requestId, responses.Count);
         foreach (LeaderLeaseResponse response in responses)
         {
             writer.WriteByte((byte)response.Outcome);
             writer.WriteVarint(response.TimeToLiveMillis);
             writer.WriteVarint(response.RemainingMillis);
+            if (isUrgentCopy)
+                writer.WriteVarint(response.KeyDetachedRevision);
         }
     });
 
@@ -56,14 +60,18 @@ internal static class LeaseMessageCodec
             if (kind == RequestKind)
                 requests.Add((reader.ReadInt64(), reader.ReadFlag()));
             else
-                responses.Add(
-                    new LeaderLeaseResponse(
-                        (LeaseRequestOutcome)reader.ReadByte(), reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue)));
+                responses.Add(ReadResponse(ref reader, isUrgentCopy: kind == ResponseCopyKind));
         }
-        if (!isKnownVersion || !reader.IsFullyRead || kind is not (RequestKind or ResponseKind))
+        if (!isKnownVersion || !reader.IsFullyRead || kind is not (RequestKind or ResponseKind or ResponseCopyKind))
             return default;
         return kind == RequestKind ? (requestId, requests, null) : (requestId, null, responses);
     }
+
+    private static LeaderLeaseResponse ReadResponse(ref FieldReader reader, bool isUrgentCopy) =>
+        new((LeaseRequestOutcome)reader.ReadByte(), reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue))
+        {
+            KeyDetachedRevision = isUrgentCopy ? reader.ReadVarint(long.MaxValue) : 0,
+        };
 
     private static void WriteHeader(FieldWriter writer, byte kind, long requestId, int count)
     {

@@ -8,7 +8,7 @@ namespace RaftKv.Leases;
 /// Forwards lease requests from any member to the leader, and returns the responses. Datagrams can be lost, so a request without a response is sent
 /// again to the current leader.
 /// </summary>
-internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, TimeSpan timeout, TaskCreationOptions taskOptions)
+internal sealed class LeaseRequestRouter(LazyRaftNode node, LeaseManager manager, TimeSpan timeout, TaskCreationOptions taskOptions)
 {
     /// <summary>How many requests may wait for the leader. The renewals of holds may exceed it.</summary>
     public const int OpenCallsMax = 128 * 1024;
@@ -19,6 +19,9 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
     // Datagrams in flight. Requests that arrive meanwhile are batched into the next one.
     private const int BatchesInFlightMax = 8;
     private const long ResendAfterMillis = 600;
+
+    // A number that is further behind belongs to another process of the sender.
+    private const ulong LateRequestDistanceMax = 1 << 20;
 
     private readonly Lock _lock = new();
     private readonly Queue<LocalLeaseCall> _pendingCalls = new();
@@ -208,21 +211,25 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
                 _batchesInFlight.Add(_lastRequestId.Value, new SentBatch(calls, node.Time.GetTimestamp()));
                 request = LeaseMessageCodec.EncodeRequest(_lastRequestId.Value, calls);
             }
-            node.SendDatagram(leader, request);
+            node.SendUrgentDatagram(leader, request, () => request);
         }
     }
 
     // Keeps only a sender's latest datagrams. It has few in flight, so it has already resent any older request that is still pending.
     private void HandleRequests(NodeId from, long requestId, List<(long Id, bool KeepsAlive)> requests)
     {
-        ForwardedLeaseCallBatch batch = new(requests, responses => node.SendDatagram(from, LeaseMessageCodec.EncodeResponse(requestId, responses)));
+        ForwardedLeaseCallBatch batch = new(requests, responses => node.SendUrgentDatagram(
+            from, LeaseMessageCodec.EncodeResponse(requestId, responses, isUrgentCopy: false),
+            () => LeaseMessageCodec.EncodeResponse(requestId, responses, isUrgentCopy: true)));
         lock (_lock)
         {
             if (!_incomingBatchesByMember.TryGetValue(from, out (long Number, ForwardedLeaseCallBatch Calls)[]? slots))
                 _incomingBatchesByMember.Add(from, slots = new (long, ForwardedLeaseCallBatch)[2 * BatchesInFlightMax]);
             ref (long Number, ForwardedLeaseCallBatch Calls) slot = ref slots[requestId & ((2 * BatchesInFlightMax) - 1)];
-            if (slot.Calls is { } previousBatch)
-                previousBatch.IsAbandonedBySender = true;
+            // The second of two copies would abandon a current request, and renew the leases of a holder that may have died since.
+            if (slot.Calls is not null && unchecked((ulong)(slot.Number - requestId)) <= LateRequestDistanceMax)
+                return;
+            slot.Calls?.IsAbandonedBySender = true;
             slot = (requestId, batch);
         }
         foreach (LeaseCall call in batch.Calls)
@@ -232,19 +239,26 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
         }
     }
 
+    // A copy that has passed the deletion of a lease's key does not count. Its holder would keep renewing without ever seeing the deletion.
     private void HandleResponses(long requestId, List<LeaderLeaseResponse> responses)
     {
+        long appliedRevision = manager.AppliedRevision;
+        bool endsBatch = responses.TrueForAll(response => response.KeyDetachedRevision <= appliedRevision);
         SentBatch? batch;
         bool wasResent;
         lock (_lock)
         {
-            wasResent = _resentBatches.Remove(requestId, out batch);
-            if (!(wasResent || _batchesInFlight.Remove(requestId, out batch)) || batch!.Calls.Count != responses.Count)
+            wasResent = _resentBatches.TryGetValue(requestId, out batch);
+            if (!(wasResent || _batchesInFlight.TryGetValue(requestId, out batch)))
                 return;
+            if (endsBatch)
+                (wasResent ? _resentBatches : _batchesInFlight).Remove(requestId);
         }
+        if (batch!.Calls.Count != responses.Count)
+            return;
         for (int i = 0; i < responses.Count; i++)
         {
-            if (!wasResent || responses[i].Outcome != LeaseRequestOutcome.Retry)
+            if (responses[i].Outcome == LeaseRequestOutcome.Retry ? endsBatch && !wasResent : responses[i].KeyDetachedRevision <= appliedRevision)
                 batch.Calls[i].Complete(responses[i]);
         }
         SendUnsentCalls();

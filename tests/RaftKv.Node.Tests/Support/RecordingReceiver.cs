@@ -8,12 +8,21 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Tests.Support;
 
 /// <summary>Keeps what a transport receives.</summary>
-internal sealed class RecordingReceiver : ITransportReceiver
+internal sealed class RecordingReceiver : ITransportReceiver, IUrgentReceiver
 {
     private long _applied;
+    private long _receivedBytes;
     private int _unreachable;
 
     public ConcurrentQueue<Message> Messages { get; } = new();
+
+    public ConcurrentQueue<Message> UrgentCopies { get; } = new();
+
+    public ConcurrentQueue<ReadOnlyMemory<byte>> Datagrams { get; } = new();
+
+    public bool BreaksNextUrgentConnection { get; set; }
+
+    public long ReceivedBytes => Volatile.Read(ref _receivedBytes);
 
     public ConcurrentQueue<MemberNotice> Notices { get; } = new();
 
@@ -35,6 +44,21 @@ internal sealed class RecordingReceiver : ITransportReceiver
             Messages.Enqueue(message);
         return new ValueTask(room.WaitAsync(stopping));
     }
+
+    public void ReceiveUrgentCopies(IReadOnlyList<Message> messages)
+    {
+        if (BreaksNextUrgentConnection)
+        {
+            BreaksNextUrgentConnection = false;
+            throw new IOException("The test breaks this connection.");
+        }
+        foreach (Message message in messages)
+            UrgentCopies.Enqueue(message);
+    }
+
+    public void DatagramHeard(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) => Datagrams.Enqueue(datagram);
+
+    public void Received(NodeId peer, long bytes) => Interlocked.Add(ref _receivedBytes, bytes);
 
     public void PeerApplied(NodeId peer, GroupId group, LogIndex applied) => Volatile.Write(ref _applied, applied.Value);
 

@@ -61,6 +61,10 @@ internal sealed class TcpMember : IAsyncDisposable
 
     public bool LeaseReads { get; init; }
 
+    public bool HasUrgentConnections { get; init; }
+
+    public TimeSpan ElectionTimeout { get; init; } = Until.WaitLimit;
+
     public int HalfOpenMax { get; init; } = 128;
 
     public long SnapshotBytesPerSecondMax { get; init; }
@@ -93,6 +97,8 @@ internal sealed class TcpMember : IAsyncDisposable
                 SilenceTimeout = SilenceTimeout,
                 FeatureFlags = Features,
                 UsesLeaseReads = LeaseReads,
+                UrgentReceiver = HasUrgentConnections ? Received : null,
+                ElectionTimeout = ElectionTimeout,
                 HalfOpenMax = HalfOpenMax,
                 Snapshots = Snapshots,
                 MembershipHandler = Membership,

@@ -25,6 +25,23 @@ public sealed class LeaseRequestRouterTests
         Assert.Equal(5, world.Run(follower.Leases.KeepAliveAsync(5, Cancel)).Id);
     }
 
+    [Theory, InlineData(100, false), InlineData(100 - 16, false), InlineData(101, true), InlineData(-5_000_000_000, true)]
+    public void The_late_copy_of_a_request_does_not_renew_its_lease_again(long secondRequestId, bool renews)
+    {
+        StoreWorld world = new(seed: 1, format: MachineFormat.Newest);
+        SimulatedNode leader = world.Cluster.Leader!, follower = world.Cluster.Nodes.First(node => node != leader);
+        world.Run(world.Store(leader).Leases.GrantAsync(TimeSpan.FromMinutes(1), 5, Cancel));
+
+        foreach (long requestId in (long[])[100, secondRequestId])
+        {
+            ForwardedLeaseCallBatch batch = new([(5, true)], static _ => { });
+            follower.Requests!.SendDatagram(leader.Id, LeaseMessageCodec.EncodeRequest(requestId, batch.Calls));
+            world.Cluster.Run(3 * Second);
+        }
+
+        Assert.Equal(renews, world.Run(world.Store(leader).Leases.GetAsync(5, cancellationToken: Cancel))!.Remaining > TimeSpan.FromSeconds(56));
+    }
+
     [Long]
     [Fact]
     public void A_flood_of_renewals_is_refused_beyond_the_limit_and_the_renewal_of_a_hold_passes_it()

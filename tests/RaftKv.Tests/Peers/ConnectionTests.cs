@@ -49,7 +49,10 @@ public sealed class ConnectionTests
         int Accepted() => IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpConnections()
             .Count(connection => connection.State == TcpState.Established && ports.Contains(connection.LocalEndPoint.Port));
 
-        await Until.True(() => Accepted() == (3 * 2) + (2 * 2), "only voters with each other, and learners with the leader, are connected");
+        // The leader and each of the four others also have an urgent connection in both directions. So may two followers, after an election.
+        const int Expected = (3 * 2) + (2 * 2) + (4 * 2);
+        await Until.True(
+            () => Accepted() is >= Expected and <= Expected + 2, "only voters with each other, and learners with the leader, are connected");
         string learner = replicas.Names.First(name => replicas[name].Members.List()
             .Any(member => member.NodeId == replicas[name].Status.NodeId && member.Kind == Node.MemberKind.Learner));
         await replicas.StopAsync(await replicas.LeaderAsync());

@@ -32,6 +32,9 @@ public sealed class MessagesInput(IReadOnlyList<Message> messages) : NodeInput
 {
     /// <summary>The messages, in the order they arrived.</summary>
     public IReadOnlyList<Message> Messages { get; } = messages;
+
+    /// <summary>Whether they arrived on the urgent connection. Their originals arrive on the main one, earlier or later.</summary>
+    internal bool AreUrgentCopies { get; init; }
 }
 
 /// <summary>All work passed to <see cref="ILogSink.Persist"/> up to a Ready number is durable.</summary>

@@ -20,6 +20,8 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     private LogIndex _leaderCommit;
     private LogIndex _leaderCommitAtIntervalStart;
 
+    public HeartbeatCopyTracker HeartbeatCopies { get; } = new(context);
+
     public bool IsCaughtUp { get; private set; }
 
     /// <summary>Consecutive ticks without a message from a leader. Zero while the group is quiesced.</summary>
@@ -51,7 +53,7 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     public void Tick()
     {
         LeaderlessTicks = _state.Role == Role.Leader || _state.IsQuiesced ? 0 : LeaderlessTicks + 1;
-        if (HasLostLeader)
+        if (HasLostLeader || HeartbeatCopies.LagTicks > LagCheckIntervalTicks)
             (IsCaughtUp, _readIndexResult) = (false, null);
         if (_state.CurrentTick % LagCheckIntervalTicks != 0)
             return;

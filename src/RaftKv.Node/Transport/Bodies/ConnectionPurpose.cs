@@ -18,6 +18,9 @@ internal enum ConnectionPurpose : byte
     /// </summary>
     Presence = 4,
 
+    /// <summary>Copies of the heartbeats, votes and renewals of a connection for <see cref="Messages"/>, while that is backed up.</summary>
+    UrgentMessages = 5,
+
     /// <summary>A discovery probe, in which each side sends its report. Neither has to be a member or know the other's ID.</summary>
     Discovery = 8,
 

@@ -23,6 +23,14 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
     /// </summary>
     public long? OriginsDigest { get; init; }
 
+    /// <summary>Numbers the statements of one process, in 8 bytes after the digest. 0 if its build does not number them.</summary>
+    public long Sequence { get; init; }
+
+    private int TrailerBytes => OriginsDigest is null ? 0 : Sequence == 0 ? sizeof(long) : 2 * sizeof(long);
+
+    /// <summary>Whether the same process has made the other statement later. Two connections can deliver them in either order.</summary>
+    public bool IsOlderThan(MemberIdentityInfo? other) => other?.ProcessInstanceId == ProcessInstanceId && Sequence < other.Sequence;
+
     /// <summary>Adds a frame with an updated statement.</summary>
     public static void AddFrame(OutgoingFrameBuffer frames, MemberIdentityInfo info)
     {
@@ -34,7 +42,7 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
     }
 
     public static int EncodedSize(MemberIdentityInfo? info) =>
-        info is null ? 0 : FixedFieldsBytes + info.Groups.Count * BytesPerGroup + (info.OriginsDigest is null ? 0 : sizeof(long));
+        info is null ? 0 : FixedFieldsBytes + info.Groups.Count * BytesPerGroup + info.TrailerBytes;
 
     public static void Encode(Span<byte> destination, MemberIdentityInfo? info)
     {
@@ -50,8 +58,11 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
             BinaryPrimitives.WriteInt64LittleEndian(destination[16..], groupInfo.Incarnation);
             destination = destination[BytesPerGroup..];
         }
-        if (info.OriginsDigest is { } digest)
-            BinaryPrimitives.WriteInt64LittleEndian(destination, digest);
+        if (info.OriginsDigest is not { } digest)
+            return;
+        BinaryPrimitives.WriteInt64LittleEndian(destination, digest);
+        if (info.Sequence != 0)
+            BinaryPrimitives.WriteInt64LittleEndian(destination[sizeof(long)..], info.Sequence);
     }
 
     /// <summary>Reads the statement that follows the formats, or null if there is none. Returns false if it is truncated.</summary>
@@ -75,6 +86,7 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
         info = new MemberIdentityInfo(BinaryPrimitives.ReadInt64LittleEndian(source), groups)
         {
             OriginsDigest = BinaryPrimitives.TryReadInt64LittleEndian(trailer, out long digest) ? digest : null,
+            Sequence = trailer.Length >= 2 * sizeof(long) ? BinaryPrimitives.ReadInt64LittleEndian(trailer[sizeof(long)..]) : 0,
         };
         return true;
     }

@@ -213,7 +213,12 @@ internal sealed class ConnectionAcceptor(
         finally
         {
             lock (_lock)
+            {
                 _establishedConnections.RemoveAll(other => other.Connection == connection);
+                // An urgent connection has no timeout of its own.
+                if (!_establishedConnections.Exists(other => other.Peer == peer && other.Purpose == ConnectionPurpose.Messages))
+                    CloseConnections(peer, ConnectionPurpose.UrgentMessages, "its main connection has ended");
+            }
         }
     }
 
@@ -261,8 +266,9 @@ internal sealed class ConnectionAcceptor(
             HandshakeRefusal.Send(connection, _handshakeFormat, refusal.Text, refusal.Code);
             return;
         }
+        int features = (hello!.FeatureFlags & options.FeatureFlags) | (options.UrgentReceiver is null ? 0 : WireFormat.UrgentConnectionFlag);
         HandshakeResponse handshakeResponse = new(
-            Math.Min(hello!.WireVersionMax, WireFormat.VersionMax), (byte)(hello.FeatureFlags & options.FeatureFlags), options.Formats,
+            Math.Min(hello.WireVersionMax, WireFormat.VersionMax), (byte)features, options.Formats,
             options.IdentityTracker?.GetOwnIdentityToSend(hello.From));
         connection.PeerIdentity = hello.IdentityInfo;
         connection.PeerHasLeaseReads = (hello.FeatureFlags & WireFormat.LeaseReadsFlag) != 0;
@@ -289,15 +295,23 @@ internal sealed class ConnectionAcceptor(
     {
         lock (_lock)
         {
-            foreach ((NodeId Peer, ConnectionPurpose Purpose, PeerConnection Connection) other in _establishedConnections)
-            {
-                if (other.Peer == peer && other.Purpose == purpose && purpose == ConnectionPurpose.Messages)
-                    other.Connection.Close("it reconnected");
-            }
+            if (purpose == ConnectionPurpose.Messages)
+                CloseConnections(peer, purpose, "it reconnected");
+            if (purpose is ConnectionPurpose.Messages or ConnectionPurpose.UrgentMessages)
+                CloseConnections(peer, ConnectionPurpose.UrgentMessages, "it reconnected");
             _establishedConnections.Add((peer, purpose, connection));
             // The peer may have been removed since it was checked.
             if (!isPeer(peer))
                 connection.Close(MemberRemovedCloseReason);
+        }
+    }
+
+    private void CloseConnections(NodeId peer, ConnectionPurpose purpose, string reason)
+    {
+        foreach ((NodeId Peer, ConnectionPurpose Purpose, PeerConnection Connection) other in _establishedConnections)
+        {
+            if (other.Peer == peer && other.Purpose == purpose)
+                other.Connection.Close(reason);
         }
     }
 }

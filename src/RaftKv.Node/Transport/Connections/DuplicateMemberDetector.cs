@@ -22,7 +22,7 @@ internal sealed class DuplicateMemberDetector(
     /// <summary>Returns why a dialer is not the member that it claims to be, or null if it may be.</summary>
     public HandshakeRefusal? RefuseIfDuplicate(HandshakeRequest hello, string remoteAddress, CancellationToken stopping)
     {
-        bool needsCheck = hello.Purpose is ConnectionPurpose.Messages or ConnectionPurpose.Snapshot;
+        bool needsCheck = hello.Purpose is ConnectionPurpose.Messages or ConnectionPurpose.UrgentMessages or ConnectionPurpose.Snapshot;
         if (!needsCheck || hello.IdentityInfo is not { } claimedIdentity || findPeer(hello.From) is not ({ } recordedAddress, var knownInstanceId)
             || knownInstanceId == claimedIdentity.ProcessInstanceId)
             return null;

@@ -78,7 +78,8 @@ internal static class HandshakeRequestReader
             options.IdentityTracker?.RecordHello(hello.IdentityInfo);
         if (!isPeer(hello.From) && !(isMembershipRequest && hello.From != options.Self))
             return new($"it says it is member {hello.From}, which is no other member here", HandshakeRefusalCode.NotAPeer);
-        return Enum.IsDefined(hello.Purpose) ? null : new($"it connects for purpose {(int)hello.Purpose}, which is unknown here");
+        bool isServed = hello.Purpose == ConnectionPurpose.UrgentMessages ? options.UrgentReceiver is not null : Enum.IsDefined(hello.Purpose);
+        return isServed ? null : new($"it connects for purpose {(int)hello.Purpose}, which is unknown here");
     }
 
     // A member that has the matching credentials has consumed these bytes before it reads the hello.

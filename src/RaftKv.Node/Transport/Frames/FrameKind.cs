@@ -57,6 +57,9 @@ internal enum FrameKind : byte
     /// <summary>An empty keepalive, in either direction of a message connection. Sent only if both sides support it.</summary>
     Keepalive = 18,
 
+    /// <summary>An empty frame that the acceptor of a main connection sends back at once. Sent only if it accepts an urgent connection.</summary>
+    Echo = 19,
+
     /// <summary>A node's report in a discovery probe.</summary>
     DiscoveryReport = 24,
 

@@ -27,8 +27,11 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
     /// <summary>Both sides of a connection for messages send <see cref="FrameKind.Keepalive"/>.</summary>
     public const byte KeepaliveFlag = 64;
 
-    /// <summary>In a hello: the sender has <c>LeaseReads</c> on. It is not negotiated, so no welcome has it.</summary>
+    /// <summary>In a hello: the sender has <c>LeaseReads</c> on. It is not negotiated.</summary>
     public const byte LeaseReadsFlag = 128;
+
+    /// <summary>In a welcome: the sender accepts an urgent connection. Earlier releases neither set nor read that bit there.</summary>
+    public const byte UrgentConnectionFlag = 128;
 
     private const byte LogRepairFlag = 2;
     private const byte ConsistencyChecksFlag = 4;
@@ -53,6 +56,9 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
 
     /// <summary>Whether the other side sends and expects <see cref="FrameKind.Keepalive"/>.</summary>
     public bool SupportsKeepalive => (FeatureFlags & KeepaliveFlag) != 0;
+
+    /// <summary>Whether the accepting side serves an urgent connection, and returns <see cref="FrameKind.Echo"/>.</summary>
+    public bool SupportsUrgentConnection => (FeatureFlags & UrgentConnectionFlag) != 0;
 
     /// <summary>Whether bodies may be compressed.</summary>
     public bool SupportsCompression => (FeatureFlags & CompressionFlag) != 0;

@@ -7,6 +7,8 @@ internal sealed class InboundConnectionTracker
     private volatile bool _peerHasLeaseReads;
     private volatile bool _hasEverConnected;
 
+    public MainConnectionMonitor MainConnection { get; } = new();
+
     /// <summary>Whether the peer's last connection declared that it has <c>LeaseReads</c> off.</summary>
     public bool PeerHasLeaseReadsOff => _hasEverConnected && !_peerHasLeaseReads;
 

@@ -1,12 +1,12 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
 /// <summary>Reads one peer's frames after the handshake, and delivers the messages of each read as one batch.</summary>
-internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, PeerConnection connection, ITransportReceiver receiver)
+internal sealed class PeerReceiver(
+    TcpTransportOptions options, NodeId peer, PeerConnection connection, ITransportReceiver receiver, MainConnectionMonitor? monitor)
 {
     private const int RetainedCapacityMax = 1024 * 1024;
 
@@ -14,6 +14,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
     private const int PartialFrameProgressBytesMin = 32 * 1024;
 
     private readonly List<(GroupId Group, LogIndex Applied)> _appliedIndexes = [];
+    private readonly PeerFrameHandler _frames = new(options, peer, connection);
     private byte[] _decompressionBuffer = [];
 
     /// <summary>
@@ -25,10 +26,14 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
         using ConnectionDeadlineTimer frameDeadlineTimer = new(
             options.Clock, connection, options.FrameTimeout, "a frame did not arrive completely in time");
         KeepaliveMonitor? keepaliveMonitor = connection.Format.SupportsKeepalive
-            ? new KeepaliveMonitor(connection, options.SilenceTimeout, SendKeepalive)
+            ? new KeepaliveMonitor(connection, options.SilenceTimeout, () => SendEmptyFrame(FrameKind.Keepalive))
             : null;
-        if (keepaliveMonitor is not null)
-            connection.SetReceivePollCallback(keepaliveMonitor.CloseIfIdleOrSendKeepalive);
+        connection.SetReceivePollCallback(() =>
+        {
+            if (connection.TimeSinceLastReceive == TimeSpan.Zero)
+                monitor?.OnBytesDelivered(ConnectionTime.Now);
+            keepaliveMonitor?.CloseIfIdleOrSendKeepalive();
+        });
         long unreadBytesAtTimerStart = 0;
         do
         {
@@ -76,10 +81,10 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
         deliveryTask.GetAwaiter().GetResult();
     }
 
-    private void SendKeepalive()
+    private void SendEmptyFrame(FrameKind kind)
     {
         Span<byte> frame = stackalloc byte[PeerFrameCodec.HeaderBytes];
-        PeerFrameCodec.WriteHeader(frame, FrameKind.Keepalive, connection.Format);
+        PeerFrameCodec.WriteHeader(frame, kind, connection.Format);
         // Close the connection if the socket is full. A live peer reads continuously, so this one has gone.
         if (connection.TrySend(frame) < frame.Length)
             connection.Close("it does not read from the connection");
@@ -101,39 +106,29 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
 
     private bool TryHandleFrame(FrameKind kind, ReadOnlySpan<byte> body, List<Message> messages) => kind switch
     {
-        FrameKind.Messages => TryReadMessages(body, messages),
+        FrameKind.Messages => _frames.TryReadMessages(body, messages),
         FrameKind.AppliedIndexes => TryHandleAppliedIndexes(body),
         FrameKind.Messages | FrameCompression.CompressedFlag when connection.Format.SupportsCompression
             && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressionBuffer, out int length) =>
-            TryReadMessages(_decompressionBuffer.AsSpan(0, length), messages),
+            _frames.TryReadMessages(_decompressionBuffer.AsSpan(0, length), messages),
         FrameKind.ConfigurationAnnouncement => TryHandleConfigurationAnnouncement(body),
         FrameKind.Repair => TryHandleRepair(body),
         FrameKind.ConsistencyCheck => TryHandleConsistencyCheck(body),
         FrameKind.Datagram => TryHandleDatagram(body),
-        FrameKind.IdentityUpdate => TryHandleIdentityUpdate(body),
+        FrameKind.IdentityUpdate => _frames.TryHandleIdentityUpdate(body),
         FrameKind.Keepalive => true,
+        FrameKind.Echo => TryHandleEcho(),
         FrameKind.Repair | FrameCompression.CompressedFlag when connection.Format.SupportsCompression
             && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressionBuffer, out int length) =>
             TryHandleRepair(_decompressionBuffer.AsSpan(0, length)),
         _ => false,
     };
 
-    private bool TryReadMessages(ReadOnlySpan<byte> body, List<Message> messages)
+    private bool TryHandleEcho()
     {
-        while (body.Length >= sizeof(uint))
-        {
-            uint length = BinaryPrimitives.ReadUInt32LittleEndian(body);
-            body = body[sizeof(uint)..];
-            if (length > body.Length
-                || MessageCodec.TryRead(body[..(int)length], out Message? message) != OperationStatus.Done
-                || message!.From != peer || message.To != options.Self)
-            {
-                return false;
-            }
-            messages.Add(message);
-            body = body[(int)length..];
-        }
-        return body.IsEmpty;
+        if (connection.Format.SupportsUrgentConnection)
+            SendEmptyFrame(FrameKind.Echo);
+        return connection.Format.SupportsUrgentConnection;
     }
 
     private bool TryHandleAppliedIndexes(ReadOnlySpan<byte> body)
@@ -175,17 +170,5 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
             return false;
         receiver.DatagramHeard(peer, group, datagram);
         return true;
-    }
-
-    private bool TryHandleIdentityUpdate(ReadOnlySpan<byte> body)
-    {
-        if (!MemberIdentityInfo.TryDecode(body, out MemberIdentityInfo? identityInfo) || identityInfo is null)
-            return false;
-        connection.PeerIdentity = identityInfo;
-        options.IdentityTracker?.RecordHistorySupport(peer, identityInfo);
-        if (options.IdentityTracker?.FindClusterMismatch(peer, identityInfo) is not { } mismatch)
-            return true;
-        connection.Close(mismatch);
-        return false;
     }
 }

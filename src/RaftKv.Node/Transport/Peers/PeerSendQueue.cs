@@ -34,6 +34,7 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
     private bool _areMessagesReadyToSend;
     private bool _isIdentityUpdateDue;
     private bool _isKeepaliveDue;
+    private bool _isEchoDue;
 
     // Datagrams beyond this limit are dropped, like other traffic to a slow peer.
     private const int QueuedDatagramBytesMax = 1024 * 1024;
@@ -58,7 +59,7 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
                 return (_areMessagesReadyToSend && _queuedFrames.Count > 0) || _groupsWithNewAppliedIndex.Count > 0
                     || _configurationAnnouncements.Count > 0
                     || _repairMessages.Count > 0
-                    || _consistencyCheckMessages.Count > 0 || _datagrams.Count > 0 || _isIdentityUpdateDue || _isKeepaliveDue;
+                    || _consistencyCheckMessages.Count > 0 || _datagrams.Count > 0 || _isIdentityUpdateDue || _isKeepaliveDue || _isEchoDue;
             }
         }
     }
@@ -184,6 +185,24 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
         {
             bool wasDue = _isKeepaliveDue;
             _isKeepaliveDue = false;
+            return wasDue;
+        }
+    }
+
+    /// <summary>Requests that an echo be sent.</summary>
+    public void RequestEcho()
+    {
+        lock (_lock)
+            _isEchoDue = true;
+    }
+
+    /// <summary>Returns whether an echo was requested, and clears the request.</summary>
+    public bool TakeEchoRequest()
+    {
+        lock (_lock)
+        {
+            bool wasDue = _isEchoDue;
+            _isEchoDue = false;
             return wasDue;
         }
     }

@@ -13,13 +13,16 @@ namespace RaftKv.Node.Transport;
 /// </summary>
 /// <remarks>
 /// The flushing thread sends inline as long as the socket does not block, which saves a thread switch. Anything left over, and long queues, go to a
-/// thread that may block. Only one of the two holds the connection at a time. The connecting thread reads. Only keepalives arrive, so it detects a
-/// closed connection immediately and an unreachable peer soon (<see cref="KeepaliveMonitor"/>).
+/// thread that may block. Only one of the two holds the connection at a time. The connecting thread reads. Only keepalives and echoes arrive, so it
+/// detects a closed connection immediately and an unreachable peer soon (<see cref="KeepaliveMonitor"/>).
 /// </remarks>
 internal sealed class PeerSender : IPoolWorkItem, IDisposable
 {
     // Longer queues go to a thread that may block, so that the flushing thread is not delayed.
     private const int InlineSendBytesMax = 64 * 1024;
+
+    // The frames that the peer sends back are empty. Those of a later release are skipped.
+    private const int ReturnedBodyBytesMax = 64 * 1024;
 
     private const string NotNeededCloseReason = "it is no longer needed";
 
@@ -40,6 +43,10 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     private bool _hasEverConnected;
     private HandshakeRefusal? _lastHandshakeRefusal;
     private readonly ConnectionDemandTracker _demandTracker;
+
+    // Exists while there is a connection to a peer that accepts an urgent one.
+    private volatile UrgentSender? _urgentSender;
+    private long _takenBytes;
 
     // Held while Flush sends. Guards the five fields below; the first is also read without the lock. While a thread drains the queue, no other thread
     // touches the last three fields.
@@ -97,6 +104,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     public void ResendIdentity()
     {
         _queue.RequestIdentityUpdate();
+        _urgentSender?.ResendIdentity();
         Flush();
         if (_connection is { } connection && _options.IdentityTracker?.FindClusterMismatch(_peer, connection.PeerIdentity) is { } mismatch)
             connection.Close(mismatch);
@@ -118,6 +126,8 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             _receiver.PeerUnreachable(_peer);
         else if (!_commitCoalescer.ShouldDelay(message))
             _queue.MarkReadyToSend();
+        if (UrgentTraffic.Includes(message))
+            FindSenderOfCopy()?.Send(message);
         _demandTracker.MarkNeeded();
     }
 
@@ -146,6 +156,9 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         _queue.AddDatagram(group, datagram);
         _demandTracker.MarkNeeded();
     }
+
+    /// <inheritdoc cref="IHostTransport.SendUrgentCopy"/>
+    public void SendUrgentCopy(GroupId group, Func<ReadOnlyMemory<byte>> encodeDatagram) => FindSenderOfCopy()?.Send(group, encodeDatagram());
 
     /// <summary>Sends what is queued without ever waiting for the socket.</summary>
     public void Flush()
@@ -236,6 +249,17 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         Flush();
     }
 
+    // Called for all urgent traffic. Returns null if it needs no copy.
+    private UrgentSender? FindSenderOfCopy()
+    {
+        if (_urgentSender is not { } urgentSender)
+            return null;
+        TimeSpan now = ConnectionTime.Now;
+        if (urgentSender.Backlog.TryBeginEcho(Volatile.Read(ref _takenBytes) + _queue.QueuedBytes, now))
+            _queue.RequestEcho();
+        return urgentSender.OnUrgentTraffic(now) ? urgentSender : null;
+    }
+
     // A peer is away in every start and rollout, and a joining node rejects the others until it has learned of them. Without Peers, it learns of
     // them from their first attempt. So an outage is a warning only if it persists, or if the peer gives another reason for a rejection.
     private void RecordOutage(string reason)
@@ -286,8 +310,12 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         KeepaliveMonitor? keepaliveMonitor = connection.Format.SupportsKeepalive
             ? new KeepaliveMonitor(connection, _options.SilenceTimeout, SendKeepalive)
             : null;
+        using UrgentSender? urgentSender = connection.Format.SupportsUrgentConnection && _options.UrgentReceiver is not null
+            ? new UrgentSender(_options, _peer, PeerAddress, _connector, _receiver, _workerPool)
+            : null;
         connection.SetReceivePollCallback(() =>
         {
+            urgentSender?.SendKeepaliveIfDue();
             if (_demandTracker.HasIdleTimedOut)
                 connection.Close(NotNeededCloseReason);
             else
@@ -299,9 +327,11 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             OnReconnected();
         _hasEverConnected = true;
         OnConnected(connection);
+        _urgentSender = urgentSender;
         OnFormatsChanged();
         Flush();
-        string reason = WaitForClose(connection);
+        string reason = WaitForClose(connection, urgentSender?.Backlog);
+        _urgentSender = null;
         lock (_sendLock)
             _connection = null;
         // Closing fails any send in progress. Wait for its thread to finish.
@@ -312,12 +342,20 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     }
 
     // Returns why the connection ended.
-    private static string WaitForClose(PeerConnection connection)
+    private static string WaitForClose(PeerConnection connection, BacklogDetector? backlog)
     {
         try
         {
-            while (connection.TryReceiveMoreBytes())
-                connection.ReceiveBuffer.Consume(connection.ReceiveBuffer.UnreadBytes.Length);
+            FrameReadStatus status;
+            do
+            {
+                status = FrameReader.Read(connection, connection.Format, ReturnedBodyBytesMax, out FrameKind kind, out _);
+                if ((status, kind) == (FrameReadStatus.Done, FrameKind.Echo))
+                    backlog?.OnEcho(ConnectionTime.Now);
+            }
+            while (status == FrameReadStatus.Done);
+            if (status != FrameReadStatus.NeedMore)
+                return FrameReader.DescribeFailure(status);
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
@@ -418,12 +456,16 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             if (_controlFrames.Format.SupportsDatagrams)
                 DatagramFrameCodec.AddFrame(_controlFrames, group, datagram.Span);
         }
+        if (_queue.TakeEchoRequest() && _controlFrames.Format.SupportsUrgentConnection)
+            _controlFrames.AddFrame(FrameKind.Echo, []);
         if (_queue.TakeKeepaliveRequest() && _controlFrames.Format.SupportsKeepalive && _controlFrames.Length == 0 && messageFrames.Count == 0)
             _controlFrames.AddFrame(FrameKind.Keepalive, []);
         if (_controlFrames.Length > 0)
             _pendingFrames.Enqueue(_controlFrames);
         foreach (OutgoingFrameBuffer frame in messageFrames)
             _pendingFrames.Enqueue(frame);
+        foreach (OutgoingFrameBuffer frame in _pendingFrames)
+            Volatile.Write(ref _takenBytes, _takenBytes + frame.Length);
     }
 
     // Ending a frame takes time, so it is done only just before sending.

@@ -20,9 +20,14 @@ internal sealed class GroupInputSorter
     // Reused for each delivery. A driver may retain messages, but never their list.
     private readonly List<Message> _reusedMessageList = [];
     private readonly MessagesInput _reusedMessagesInput;
+    private readonly MessagesInput _reusedUrgentCopiesInput;
     private int _currentGroupIndex;
 
-    public GroupInputSorter() => _reusedMessagesInput = new MessagesInput(_reusedMessageList);
+    public GroupInputSorter()
+    {
+        _reusedMessagesInput = new MessagesInput(_reusedMessageList);
+        _reusedUrgentCopiesInput = new MessagesInput(_reusedMessageList) { AreUrgentCopies = true };
+    }
 
     public bool HasInputs(GroupDriverRunner group) => group.SorterIndex < _groups.Count && _groups[group.SorterIndex].Group == group;
 
@@ -58,7 +63,7 @@ internal sealed class GroupInputSorter
         List<LoopInput> remainingInputs = [];
         while (TryTake(out LoopInput input, out _))
         {
-            if (input.Input != _reusedMessagesInput)
+            if (input.Input != _reusedMessagesInput && input.Input != _reusedUrgentCopiesInput)
                 remainingInputs.Add(input);
         }
         return remainingInputs;
@@ -83,11 +88,11 @@ internal sealed class GroupInputSorter
 
     private MessagesInput CopyMessages(LinkedInput input)
     {
-        IReadOnlyList<Message> messages = ((MessagesInput)input.Input).Messages;
+        MessagesInput delivery = (MessagesInput)input.Input;
         _reusedMessageList.Clear();
         for (int i = 0; i < input.MessageCount; i++)
-            _reusedMessageList.Add(messages[input.MessageStart + i]);
-        return _reusedMessagesInput;
+            _reusedMessageList.Add(delivery.Messages[input.MessageStart + i]);
+        return delivery.AreUrgentCopies ? _reusedUrgentCopiesInput : _reusedMessagesInput;
     }
 
     private record struct LinkedInput(NodeInput Input, int MessageStart, int MessageCount, int Next = NoInput);

@@ -29,6 +29,9 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     // Pump and flush after at most this many inputs, so that a long queue does not delay the first results.
     private const int InputsPerFlushMax = 1024;
 
+    // About 1 MiB. It is separate from the memory for other messages, which large entries may fill.
+    private const int QueuedUrgentCopiesMax = 8192;
+
     // A thread that runs the loop inline returns after this many rounds, and the loop's own thread continues.
     private const int RoundsOnCallerThreadMax = 4;
 
@@ -52,6 +55,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     // The sizes of the queued messages and of the messages being handled.
     private long _queuedMessageBytes;
     private long _processingMessageBytes;
+    private int _queuedUrgentCopyCount;
 
     // How many inputs of the current round have been passed to the sorter.
     private int _startedInputCount;
@@ -151,6 +155,18 @@ internal sealed class NodeEventLoop : IPoolWorkItem
         return TryPost(messages, bytes, out Task? whenMemoryFreed)
             ? ValueTask.CompletedTask
             : PostWhenMemoryFreedAsync(messages, bytes, whenMemoryFreed);
+    }
+
+    /// <summary>Posts the messages of an urgent connection, or drops them if too many wait. It applies no command on the caller's thread.</summary>
+    public void PostUrgentCopies(IReadOnlyList<Message> messages)
+    {
+        using (Uninterruptible.Enter(_lock))
+        {
+            if (_queuedUrgentCopyCount >= QueuedUrgentCopiesMax)
+                return;
+            _queuedUrgentCopyCount += messages.Count;
+        }
+        Post(new LoopInput(null, new MessagesInput(messages) { AreUrgentCopies = true }));
     }
 
     void IPoolWorkItem.Run() => Run(int.MaxValue);
@@ -289,7 +305,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
             }
             (_processingMessageBytes, _queuedMessageBytes) = (_queuedMessageBytes, 0);
             _spareInputList.Clear();
-            _startedInputCount = 0;
+            (_startedInputCount, _queuedUrgentCopyCount) = (0, 0);
             _isRunning = _queuedInputs.Count > 0;
             if (_isRunning)
             {

@@ -9,7 +9,8 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Posts what the transport receives to the loop.</summary>
 internal sealed class TransportToLoopAdapter(
-    NodeEventLoop loop, Action<NodeId, EndPoint> onNonPeerConnected, NodeMetrics metrics, Func<GroupId, IHostedGroup?> findGroup) : ITransportReceiver
+    NodeEventLoop loop, Action<NodeId, EndPoint> onNonPeerConnected, NodeMetrics metrics, Func<GroupId, IHostedGroup?> findGroup)
+    : ITransportReceiver, IUrgentReceiver
 {
     public LogFormatRange? Formats { get; init; }
 
@@ -20,6 +21,8 @@ internal sealed class TransportToLoopAdapter(
         ValueTask postTask = loop.PostAsync(messages);
         return postTask.IsCompletedSuccessfully ? postTask : new ValueTask(postTask.AsTaskInPlace().OrCanceled(stopping));
     }
+
+    public void ReceiveUrgentCopies(IReadOnlyList<Message> messages) => loop.PostUrgentCopies(messages);
 
     public void PeerApplied(NodeId peer, GroupId group, LogIndex applied) => loop.Post(group, new PeerAppliedInput(peer, applied));
 

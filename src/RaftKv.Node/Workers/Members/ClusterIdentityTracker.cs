@@ -35,6 +35,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     private readonly OrderedDictionary<NodeId, MemberIdentityInfo> _acceptedStatements = [];
     private readonly TaskCompletionSource _dialedByMemberWithData = new();
     private Action? _onClaimedByOtherCluster;
+    private long _lastStatementSequence;
 
     /// <summary>Completes when a member that has a cluster's data connects in order to send messages to this member.</summary>
     public Task WhenDialedByMemberWithData => _dialedByMemberWithData.Task;
@@ -125,6 +126,8 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
             return;
         lock (_lock)
         {
+            if (identityInfo.IsOlderThan(_acceptedStatements.GetValueOrDefault(member)))
+                return;
             if (!_acceptedStatements.Remove(member) && _acceptedStatements.Count == StatementsMax)
                 _acceptedStatements.RemoveAt(0);
             _acceptedStatements.Add(member, identityInfo);
@@ -165,7 +168,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         }
     }
 
-    public void RecordHistorySupport(NodeId member, MemberIdentityInfo? identityInfo) => PeerHistories?.Record(member, identityInfo?.OriginsDigest);
+    public void RecordHistorySupport(NodeId member, MemberIdentityInfo? identityInfo) => PeerHistories?.Record(member, identityInfo);
 
     public void RecordClosedPort(NodeId member) => PeerHistories?.SetAbsent(member, isAbsent: true);
 
@@ -217,6 +220,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
             return new MemberIdentityInfo(processInstanceId, groups.Length == 0 ? [] : [.. groups, .. extraRows])
             {
                 OriginsDigest = PeerHistories?.OwnDigest,
+                Sequence = ++_lastStatementSequence,
             };
         }
     }

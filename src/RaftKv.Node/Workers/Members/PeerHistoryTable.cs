@@ -1,4 +1,5 @@
 using RaftKv.Node.Start;
+using RaftKv.Node.Transport;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
@@ -10,20 +11,22 @@ internal sealed class PeerHistoryTable(OriginMarkers origins)
     private const int PeersMax = 4096;
 
     private readonly Lock _lock = new();
-    private readonly OrderedDictionary<NodeId, long?> _digests = [];
+    private readonly OrderedDictionary<NodeId, MemberIdentityInfo?> _statements = [];
     private readonly HashSet<NodeId> _absentPeers = [];
 
     public long OwnDigest => origins.Digest;
 
-    public void Record(NodeId peer, long? digest)
+    public void Record(NodeId peer, MemberIdentityInfo? statement)
     {
         lock (_lock)
         {
             _absentPeers.Remove(peer);
-            _digests.Remove(peer);
-            if (_digests.Count == PeersMax)
-                _digests.RemoveAt(0);
-            _digests.Add(peer, digest);
+            if (statement?.IsOlderThan(_statements.GetValueOrDefault(peer)) == true)
+                return;
+            _statements.Remove(peer);
+            if (_statements.Count == PeersMax)
+                _statements.RemoveAt(0);
+            _statements.Add(peer, statement);
         }
     }
 
@@ -31,8 +34,8 @@ internal sealed class PeerHistoryTable(OriginMarkers origins)
     {
         lock (_lock)
         {
-            return !_digests.TryGetValue(peer, out long? digest) ? HistorySupport.Unknown
-                : digest is null ? HistorySupport.None
+            return !_statements.TryGetValue(peer, out MemberIdentityInfo? statement) ? HistorySupport.Unknown
+                : statement?.OriginsDigest is not { } digest ? HistorySupport.None
                 : digest == OwnDigest ? HistorySupport.SameOrigins : HistorySupport.OtherOrigins;
         }
     }

@@ -23,6 +23,9 @@ internal interface ISimulatedNetworkMember
     /// <summary>Passes a message to the driver. A paused member gets it when it resumes.</summary>
     void Receive(Message message);
 
+    /// <summary>As <see cref="Receive"/>, for a message of the urgent connection.</summary>
+    void ReceiveUrgentCopy(Message message);
+
     /// <summary>Passes a datagram to the node. A paused member gets it when it resumes.</summary>
     void ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram);
 

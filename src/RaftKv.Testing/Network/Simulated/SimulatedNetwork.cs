@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftKv.Diagnostics;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -17,8 +18,15 @@ public sealed class SimulatedNetwork
     private const long RedialMicrosMin = 20_000;
     private const long RedialMicrosMax = 1_000_000;
 
+    private const int DatagramOverheadBytes = 24;
+
+    // Their real length differs between runs, because a member's diagnostics include the real process ID, memory size and wall-clock time.
+    private const int DiagnosticsDatagramBytes = 1024;
+
     private readonly VirtualTimeEventQueue _events;
     private readonly SplittableRandom _random;
+    private readonly SplittableRandom _urgentRandom;
+    private readonly Dictionary<(NodeId From, NodeId To), SimulatedConnectionPair> _connections = [];
     private readonly TraceHash _traceHash;
     private readonly Func<NodeId, ISimulatedNetworkMember> _getMember;
     private readonly HashSet<(NodeId From, NodeId To)> _cutLinks = [];
@@ -27,12 +35,14 @@ public sealed class SimulatedNetwork
     private readonly SortedList<(NodeId To, GroupId Group), SimulatedSnapshotFetch> _snapshotFetches = [];
     private readonly ArrayBufferWriter<byte> _encodeBuffer = new(1024);
     private readonly Stack<InFlightMessage> _messagePool = new();
+    private bool _hasConnectionFaults;
 
     internal SimulatedNetwork(
         VirtualTimeEventQueue events, SplittableRandom random, TraceHash traceHash, Func<NodeId, ISimulatedNetworkMember> member)
     {
         _events = events;
         _random = random;
+        _urgentRandom = random.Fork("urgent");
         _traceHash = traceHash;
         _getMember = member;
         SnapshotRegistry = new SimulatedSnapshotRegistry(events);
@@ -47,7 +57,7 @@ public sealed class SimulatedNetwork
 
     /// <summary>Whether any link is cut, clogged, lossy or slow.</summary>
     internal bool HasFaults => _cutLinks.Count + _firewalledLinks.Count + _deferredMessagesByLink.Count > 0 || SinglePeerRestriction is not null
-        || BandwidthLimiter.IsLimited
+        || BandwidthLimiter.IsLimited || _hasConnectionFaults
         || Faults.LossChance + Faults.RepeatChance + Faults.LateChance + Faults.CorruptChance > 0
         || Faults.DelayMicrosMax > NetworkFaults.None.DelayMicrosMax;
 
@@ -55,6 +65,11 @@ public sealed class SimulatedNetwork
     internal Func<NodeId, NodeId, bool>? MaySendSnapshot { get; set; }
 
     internal LinkBandwidthLimiter BandwidthLimiter { get; }
+
+    internal TimeSpan ElectionTimeout { get; init; }
+
+    /// <summary>The number of messages and datagrams that were also sent on an urgent connection.</summary>
+    internal long UrgentCopyCount { get; private set; }
 
     /// <summary>The number of messages that arrived.</summary>
     public long Delivered { get; private set; }
@@ -89,6 +104,16 @@ public sealed class SimulatedNetwork
         foreach (Action onArrival in _deferredMessagesByLink.Values.SelectMany(deferredMessages => deferredMessages))
             _events.ScheduleAfter(0, onArrival);
         _deferredMessagesByLink.Clear();
+        foreach (SimulatedConnectionPair connections in _connections.Values)
+            connections.Heal();
+        _hasConnectionFaults = false;
+    }
+
+    /// <summary>Breaks or stalls one of the two connections from a member to another, until <see cref="Heal"/>.</summary>
+    internal void SetConnectionFault(NodeId from, NodeId to, bool isUrgent, ConnectionFault fault)
+    {
+        _hasConnectionFaults = true;
+        ConnectionsOf(from, to).SetFault(isUrgent, fault);
     }
 
     /// <summary>
@@ -122,6 +147,9 @@ public sealed class SimulatedNetwork
         ReadOnlySpan<byte> bytes = _encodeBuffer.WrittenSpan;
         _traceHash.Add(_events.NowMicros, message.From.Value, message.To.Value, bytes.Length);
         _traceHash.Add(bytes);
+        ConnectionsOf(message.From, message.To).MainBytes += bytes.Length;
+        if (UrgentTraffic.Includes(message) && NeedsUrgentCopy(message.From, message.To))
+            SendUrgentCopy(message.From, message.To, bytes.ToArray());
         if (_random.Chance(Faults.CorruptChance))
         {
             FuzzMessageDecoder([.. bytes]);
@@ -169,9 +197,21 @@ public sealed class SimulatedNetwork
 
     internal void SendDatagram(NodeId from, NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
-        // Even the length would differ between runs, because a member's diagnostics include the real process ID, memory size and wall-clock time.
         _traceHash.Add(_events.NowMicros, from.Value, to.Value);
-        Transmit(from, to, () => _getMember(to).ReceiveDatagram(from, group, datagram));
+        bool isDiagnostics = ReportHeardInput.GroupOfChannel(group) is null && DiagnosticsDatagram.IsDiagnosticsDatagram(datagram.Span);
+        int byteCount = isDiagnostics ? DiagnosticsDatagramBytes : DatagramOverheadBytes + datagram.Length;
+        ConnectionsOf(from, to).MainBytes += byteCount;
+        if (BandwidthLimiter.Enqueue(from, to, byteCount) is { } queueDelayMicros)
+            Transmit(from, to, () => _getMember(to).ReceiveDatagram(from, group, datagram), queueDelayMicros);
+        else
+            Lost++;
+    }
+
+    /// <inheritdoc cref="IHostTransport.SendUrgentCopy"/>
+    internal void SendUrgentCopy(NodeId from, NodeId to, GroupId group, Func<ReadOnlyMemory<byte>> encodeDatagram)
+    {
+        if (NeedsUrgentCopy(from, to) && encodeDatagram() is var datagram && ConnectionsOf(from, to).TrySpendOnDatagram(datagram.Length))
+            TransmitUrgent(from, to, DatagramOverheadBytes + datagram.Length, () => _getMember(to).ReceiveDatagram(from, group, datagram));
     }
 
     /// <summary>Starts a snapshot fetch. The sink's calls run as work of the receiving member.</summary>
@@ -259,40 +299,71 @@ public sealed class SimulatedNetwork
         return isLost;
     }
 
-    internal void Transmit(NodeId from, NodeId to, Action onArrival)
+    internal void Transmit(NodeId from, NodeId to, Action onArrival, long queueDelayMicros = 0)
     {
         for (int copiesLeft = RandomDeliveryCount(); copiesLeft > 0; copiesLeft--)
         {
             if (!DropAtRandom())
-                _events.ScheduleAfter(RandomDelayMicros(), () => HandleArrival(from, to, onArrival));
+                _events.ScheduleAfter(queueDelayMicros + RandomDelayMicros(), () => HandleArrival(from, to, onArrival));
         }
     }
 
-    private long RandomDelayMicros()
+    private SimulatedConnectionPair ConnectionsOf(NodeId from, NodeId to)
     {
-        long delayMicros = Faults.DelayMicrosMin + _random.Next(Faults.DelayMicrosMax - Faults.DelayMicrosMin + 1);
-        if (_random.Chance(Faults.LateChance))
-            delayMicros += _random.Next(Faults.LateMicrosMax + 1);
+        if (!_connections.TryGetValue((from, to), out SimulatedConnectionPair? connections))
+            _connections.Add((from, to), connections = new SimulatedConnectionPair(_events, ElectionTimeout));
+        return connections;
+    }
+
+    private bool NeedsUrgentCopy(NodeId from, NodeId to) =>
+        ConnectionsOf(from, to).OnUrgentTraffic(BandwidthLimiter.QueueMicros(from, to) + Faults.DelayMicrosMin + Faults.DelayMicrosMax);
+
+    private void SendUrgentCopy(NodeId from, NodeId to, byte[] message) =>
+        TransmitUrgent(from, to, message.Length, () => _getMember(to).ReceiveUrgentCopy(Decode(message)));
+
+    private void TransmitUrgent(NodeId from, NodeId to, int byteCount, Action deliver)
+    {
+        UrgentCopyCount++;
+        if (BandwidthLimiter.EnqueueUrgent(from, to, byteCount) is { } queueDelayMicros && !_urgentRandom.Chance(Faults.LossChance))
+            _events.ScheduleAfter(queueDelayMicros + RandomDelayMicros(_urgentRandom), OnArrival);
+
+        void OnArrival()
+        {
+            if (!TryHoldBack(from, to, OnArrival, isUrgent: true) && CheckLinkAndCountDelivery(from, to) && ConnectionsOf(from, to).AcceptsCopies)
+                deliver();
+        }
+    }
+
+    private long RandomDelayMicros() => RandomDelayMicros(_random);
+
+    private long RandomDelayMicros(SplittableRandom random)
+    {
+        long delayMicros = Faults.DelayMicrosMin + random.Next(Faults.DelayMicrosMax - Faults.DelayMicrosMin + 1);
+        if (random.Chance(Faults.LateChance))
+            delayMicros += random.Next(Faults.LateMicrosMax + 1);
         return delayMicros;
     }
 
     private void HandleArrival(NodeId from, NodeId to, Action onArrival)
     {
-        if (!TryDeferOnCloggedLink(from, to, () => HandleArrival(from, to, onArrival)) && CheckLinkAndCountDelivery(from, to))
+        if (!TryHoldBack(from, to, () => HandleArrival(from, to, onArrival)) && CheckLinkAndCountDelivery(from, to))
             onArrival();
     }
 
     private void HandleArrival(InFlightMessage inFlightMessage)
     {
-        if (TryDeferOnCloggedLink(inFlightMessage.From, inFlightMessage.To, inFlightMessage.ArrivalCallback))
+        if (TryHoldBack(inFlightMessage.From, inFlightMessage.To, inFlightMessage.ArrivalCallback))
             return;
         if (CheckLinkAndCountDelivery(inFlightMessage.From, inFlightMessage.To))
-            Deliver(inFlightMessage);
+            _getMember(inFlightMessage.To).Receive(Decode(inFlightMessage.Bytes));
         _messagePool.Push(inFlightMessage);
     }
 
-    private bool TryDeferOnCloggedLink(NodeId from, NodeId to, Action onArrival)
+    // Returns true if a faulty connection or a clogged link keeps what arrives now from its receiver.
+    private bool TryHoldBack(NodeId from, NodeId to, Action onArrival, bool isUrgent = false)
     {
+        if (_hasConnectionFaults && !InvolvesRestrictedMember(from, to) && ConnectionsOf(from, to).TryIntercept(isUrgent, onArrival))
+            return true;
         if (_deferredMessagesByLink.Count == 0 || InvolvesRestrictedMember(from, to)
             || !_deferredMessagesByLink.TryGetValue((from, to), out List<Action>? deferredMessages))
             return false;
@@ -319,10 +390,7 @@ public sealed class SimulatedNetwork
         _ = MessageCodec.TryRead(bytes, out _);
     }
 
-    private void Deliver(InFlightMessage inFlightMessage)
-    {
-        if (MessageCodec.TryRead(inFlightMessage.Bytes, out Message? message) != OperationStatus.Done)
-            throw new SimulationException("An encoded message could not be decoded.");
-        _getMember(message!.To).Receive(message);
-    }
+    private static Message Decode(ReadOnlySpan<byte> bytes) => MessageCodec.TryRead(bytes, out Message? message) == OperationStatus.Done
+        ? message!
+        : throw new SimulationException("An encoded message could not be decoded.");
 }

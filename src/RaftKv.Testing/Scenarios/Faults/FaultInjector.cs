@@ -39,7 +39,9 @@ namespace RaftKv.Testing.Scenarios;
 ///   part bits         partition the members in the bit mask from the others
 ///   clog a b          hold back the messages from a to b
 ///   reject a b        a firewall rejects the traffic between a and b
-///   mend              heal the five kinds of fault above
+///   breakmain a b, breakurgent a b    lose what one of the two connections from a to b carries
+///   stallmain a b, stallurgent a b    hold that back
+///   mend              heal the faults above
 ///   refuse a b        refuse one connection from a to b, although b is running
 ///   weather loss repeat late corrupt delay    four probabilities per mille, and the maximum delay in microseconds
 ///   narrow n rate     limit the links of n to this many bytes per second, until the final healing
@@ -159,6 +161,11 @@ internal sealed class FaultInjector
                 break;
             case ("narrow" or "bandwidth", [var member, var bytesPerSecond]):
                 _cluster.Network.BandwidthLimiter.SetLimit(new NodeId(member), bytesPerSecond);
+                break;
+            case ("breakmain" or "breakurgent" or "stallmain" or "stallurgent", [var from, var to]):
+                _cluster.Network.SetConnectionFault(
+                    GetId(from), GetId(to), isUrgent: name is "breakurgent" or "stallurgent",
+                    name is "breakmain" or "breakurgent" ? ConnectionFault.Broken : ConnectionFault.Stalled);
                 break;
             case ("clog", [var from, var to]):
                 _cluster.Network.Clog(GetId(from), GetId(to));

@@ -8,6 +8,8 @@ internal static class KeyLossMonitor
     // The key is watched only after this time. Most holds end sooner, and so need neither a read nor a watch.
     private static readonly TimeSpan WatchStartDelay = TimeSpan.FromMilliseconds(100);
 
+    private static readonly RangeOptions LocalRead = new() { Serializable = true };
+
     public static bool IsWatchDue(WaitQueueEntry hold, TimeProvider timeProvider) =>
         hold is { IsKeyWatched: false, AcquiredAt: { } acquiredAt } && timeProvider.GetElapsedTime(acquiredAt) >= WatchStartDelay;
 
@@ -16,7 +18,10 @@ internal static class KeyLossMonitor
     {
         try
         {
-            await ReadRevisionIfOwnedAsync(hold).InPlace();
+            // A lagging member completes renewals, but no linearizable read. Its own state shows a deletion that it has applied.
+            if (hold.LastOwnershipCheck is { IsCompletedSuccessfully: false })
+                await ReadRevisionIfOwnedAsync(hold, LocalRead).InPlace();
+            await (hold.LastOwnershipCheck = ReadRevisionIfOwnedAsync(hold).AsTaskInPlace()).InPlace();
         }
         catch (Exception failure) when (IsRequestFailure(failure))
         {
@@ -48,12 +53,14 @@ internal static class KeyLossMonitor
     }
 
     // Returns the revision at which the key was intact, or null if it is not.
-    private static async ValueTask<long?> ReadRevisionIfOwnedAsync(WaitQueueEntry hold)
+    private static async ValueTask<long?> ReadRevisionIfOwnedAsync(WaitQueueEntry hold, RangeOptions? options = null)
     {
-        RangeResult rangeResult = await hold.Store.RangeAsync(KeyRange.Single(hold.Key), cancellationToken: hold.EndedToken).InPlace();
+        RangeResult rangeResult = await hold.Store.RangeAsync(KeyRange.Single(hold.Key), options, hold.EndedToken).InPlace();
         if (rangeResult.Items is [var pair] && pair.CreateRevision == hold.CreateRevision && pair.Lease == hold.Lease.Id)
             return rangeResult.Revision;
-        if (!hold.IsHolderDeletingKey)
+        // A client's serializable read can reach a member that has not applied the key yet.
+        bool mayPrecedeKey = options == LocalRead && rangeResult.Revision < hold.CreateRevision;
+        if (!hold.IsHolderDeletingKey && !mayPrecedeKey)
             hold.MarkLost();
         return null;
     }

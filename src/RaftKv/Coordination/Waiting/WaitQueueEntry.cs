@@ -71,6 +71,9 @@ internal sealed class WaitQueueEntry
     /// <summary>Whether <see cref="KeyLossMonitor"/> watches the key.</summary>
     public bool IsKeyWatched { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
+    /// <summary>The latest linearizable read with which <see cref="KeyLossMonitor"/> has checked the key after a renewal.</summary>
+    public Task? LastOwnershipCheck { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>Whether a transaction of the holder is deleting the key, so that a deletion is not a loss.</summary>
     public bool IsHolderDeletingKey { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 

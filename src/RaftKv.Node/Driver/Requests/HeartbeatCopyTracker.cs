@@ -1,0 +1,37 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Messages;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>Compares the heartbeats of the main connection with their copies on the urgent one, which shows how far the main one lags.</summary>
+internal sealed class HeartbeatCopyTracker(DriverContext context)
+{
+    private (Term Term, long Round) _lastOriginal;
+
+    // A copy whose original has not arrived.
+    private (Term Term, long Round, long ReceivedAtTick)? _awaitedOriginal;
+
+    /// <summary>The least number of ticks by which the leader's entries are late.</summary>
+    public long LagTicks =>
+        _awaitedOriginal is { } awaited && awaited.Term == context.Core.Term ? context.State.CurrentTick - awaited.ReceivedAtTick : 0;
+
+    /// <summary>Records a message. Returns false for a copy that follows its original, because it could wake a follower that has quiesced.</summary>
+    public bool Accepts(Message message, bool isUrgentCopy)
+    {
+        if (message is not Heartbeat heartbeat || heartbeat.Term < context.Core.Term)
+            return true;
+        if (!isUrgentCopy)
+        {
+            if (heartbeat.Round > 0)
+                _lastOriginal = (heartbeat.Term, heartbeat.Round);
+            if (heartbeat.Quiesce || heartbeat.Round >= _awaitedOriginal?.Round)
+                _awaitedOriginal = null;
+            return true;
+        }
+        if (heartbeat.Term == _lastOriginal.Term && heartbeat.Round <= _lastOriginal.Round)
+            return false;
+        if (_awaitedOriginal?.Term != heartbeat.Term)
+            _awaitedOriginal = (heartbeat.Term, heartbeat.Round, context.State.CurrentTick);
+        return true;
+    }
+}

@@ -1,0 +1,15 @@
+using RaftKv.Testing.Stores;
+
+namespace RaftKv.Tests.Admission;
+
+/// <summary>Source: docs/reference/limits.md, "Overload".</summary>
+public sealed class UrgentConnectionTests
+{
+    [Fact]
+    public void A_large_entry_on_narrow_links_causes_no_election() => Assert.Null(NarrowLinkStory.Run(seed: 2));
+
+    [Long]
+    [Fact]
+    public void Urgent_connections_keep_locks_and_the_leader_but_hide_no_lag_and_no_dead_connection() =>
+        Assert.Empty(Enumerable.Range(0, NarrowLinkStory.PlotCount).Select(static seed => NarrowLinkStory.Run((ulong)seed)).OfType<string>());
+}
