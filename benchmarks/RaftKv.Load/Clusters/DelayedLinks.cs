@@ -7,16 +7,16 @@ namespace RaftKv.Load.Clusters;
 
 /// <summary>Loopback relays that delay each direction by half a round trip. Bytes do not wait for the delay of earlier bytes.</summary>
 /// <param name="roundTrip">The added latency of both directions together.</param>
-/// <param name="bytesPerSecond">The bandwidth of each direction of each connection, or null for no limit.</param>
+/// <param name="bytesPerSecond">
+/// The bandwidth that all connections to one relay share, or null for no limit. In the opposite direction, each connection has it alone.
+/// </param>
 internal sealed class DelayedLinks(TimeSpan roundTrip, int? bytesPerSecond = null) : IDisposable
 {
     private const int ChunksInFlightMax = 4096;
     private const int LimitedBufferBytes = 256 * 1024;
 
-    // A relay that was scheduled late may catch up by 10 ms, so that a busy machine does not lower the bandwidth.
-    private static readonly long CatchUpTicks = Stopwatch.Frequency / 100;
-
     private readonly ConcurrentBag<Socket> _sockets = [];
+    private readonly List<BandwidthLimit?> _limits = [];
 
     /// <summary>Returns an address whose connections lead to a port of this machine.</summary>
     public IPEndPoint RelayTo(int port)
@@ -24,13 +24,18 @@ internal sealed class DelayedLinks(TimeSpan roundTrip, int? bytesPerSecond = nul
         Socket listener = Loopback.Bind();
         _sockets.Add(listener);
         listener.Listen();
+        BandwidthLimit? limit = CreateLimit();
+        _limits.Add(limit);
         RunUntilClosed(listener, () =>
         {
             while (true)
-                Relay(listener.Accept(), port);
+                Relay(listener.Accept(), port, limit);
         });
         return (IPEndPoint)listener.LocalEndPoint!;
     }
+
+    /// <summary>Changes the bandwidth of a limited relay. Relays are numbered in the order of their creation.</summary>
+    public void Narrow(int relayIndex, int newBytesPerSecond) => _limits[relayIndex]!.BytesPerSecond = newBytesPerSecond;
 
     public void Dispose()
     {
@@ -52,21 +57,23 @@ internal sealed class DelayedLinks(TimeSpan roundTrip, int? bytesPerSecond = nul
     })
     { IsBackground = true }.Start();
 
-    private void Relay(Socket client, int port) => RunUntilClosed(client, () =>
+    private BandwidthLimit? CreateLimit() => bytesPerSecond is { } rate ? new BandwidthLimit { BytesPerSecond = rate } : null;
+
+    private void Relay(Socket client, int port, BandwidthLimit? limit) => RunUntilClosed(client, () =>
     {
         Socket server = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         _sockets.Add(client);
         _sockets.Add(server);
         server.Connect(IPAddress.Loopback, port);
-        RunUntilClosed(server, () => Forward(server, client));
-        Forward(client, server);
+        RunUntilClosed(server, () => Forward(server, client, CreateLimit()));
+        Forward(client, server, limit);
     });
 
-    private void Forward(Socket from, Socket to)
+    private void Forward(Socket from, Socket to, BandwidthLimit? limit)
     {
         to.NoDelay = true;
         // The kernel would grow the buffer to several megabytes, and so hide the backlog from the sender.
-        if (bytesPerSecond is not null)
+        if (limit is not null)
             from.ReceiveBufferSize = LimitedBufferBytes;
         BlockingCollection<(long ReceivedAt, byte[] Bytes)> chunks = new(ChunksInFlightMax);
         RunUntilClosed(from, () =>
@@ -81,16 +88,9 @@ internal sealed class DelayedLinks(TimeSpan roundTrip, int? bytesPerSecond = nul
         try
         {
             byte[] buffer = new byte[64 * 1024];
-            long busyUntil = 0;
-            while (from.Receive(buffer) is > 0 and var count)
+            while (from.Receive(buffer.AsSpan(0, Math.Min(buffer.Length, limit?.ChunkBytesMax ?? int.MaxValue))) is > 0 and var count)
             {
-                if (bytesPerSecond is { } rate)
-                {
-                    long now = Stopwatch.GetTimestamp();
-                    busyUntil = Math.Max(busyUntil, now - CatchUpTicks) + (count * Stopwatch.Frequency / rate);
-                    if (Stopwatch.GetElapsedTime(now, busyUntil) is { TotalMilliseconds: >= 1 } wait)
-                        Thread.Sleep(wait);
-                }
+                limit?.WaitFor(count);
                 if (roundTrip == TimeSpan.Zero)
                     to.Send(buffer.AsSpan(0, count));
                 else
@@ -100,6 +100,29 @@ internal sealed class DelayedLinks(TimeSpan roundTrip, int? bytesPerSecond = nul
         finally
         {
             chunks.CompleteAdding();
+        }
+    }
+
+    // One queue, in which each connection has at most one chunk.
+    private sealed class BandwidthLimit
+    {
+        // A relay that was scheduled late may catch up by 10 ms, so that a busy machine does not lower the bandwidth.
+        private static readonly long CatchUpTicks = Stopwatch.Frequency / 100;
+
+        private readonly Lock _lock = new();
+        private long _busyUntil;
+
+        public int BytesPerSecond { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+        public int ChunkBytesMax => Math.Max(16 * 1024, BytesPerSecond / 100);
+
+        public void WaitFor(int byteCount)
+        {
+            long now = Stopwatch.GetTimestamp(), sentAt;
+            lock (_lock)
+                sentAt = _busyUntil = Math.Max(_busyUntil, now - CatchUpTicks) + (byteCount * Stopwatch.Frequency / BytesPerSecond);
+            if (Stopwatch.GetElapsedTime(now, sentAt) is { TotalMilliseconds: >= 1 } wait)
+                Thread.Sleep(wait);
         }
     }
 }

@@ -34,7 +34,8 @@ internal sealed class Overloads : IMeasurement
         new("client-spike", Seconds: 15, PerSecond: 500, UsesClient: true),
     ];
 
-    public static IEnumerable<string> RowNames => Rows.SelectMany(static row => (string[])[row.Group, row.Name]).Distinct();
+    public static IEnumerable<string> RowNames =>
+        Rows.SelectMany(static row => (string[])[row.Group, row.Name]).Distinct().Concat(NarrowingLinks.RowNames);
 
     public string Name => "overload";
 
@@ -71,6 +72,8 @@ internal sealed class Overloads : IMeasurement
             if (subjects is [var own, var other])
                 figures.AddRange(own.ImportRates.Beside(other.ImportRates));
         }
+        foreach (string row in NarrowingLinks.RowNames.Intersect(names))
+            figures.Add(await NarrowingLinks.MeasureAsync(row, options.RunsOr(1), directory));
         return figures;
     }
 
