@@ -156,7 +156,9 @@ internal sealed class HostGroupTable(HostRuntime host, RaftNodeOptions options)
         lock (_lock)
         {
             RequireOpen();
-            if (_groups.TryGetValue(group, out RaftNode? node) && node?.Stopped.IsCompleted != true)
+            if (_groups.TryGetValue(group, out RaftNode? node) && node is null)
+                throw InvalidOptionsError($"Another call is starting or forgetting group {group} on this host. Wait until it has returned.");
+            if (node is { Stopped.IsCompleted: false })
                 throw InvalidOptionsError($"Group {group} {alreadyRunningText}.");
             if (node is { Runtime.AreLogWritesDone: false })
                 throw PendingWritesError(group);

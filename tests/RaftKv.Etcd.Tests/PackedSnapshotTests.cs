@@ -41,6 +41,28 @@ public sealed class PackedSnapshotTests
         Assert.False(Directory.Exists(target));
     }
 
+    [External]
+    [Theory]
+    [InlineData("snapshot restore PIPE --data-dir=TARGET")]
+    [InlineData("snapshot status PIPE")]
+    [InlineData("check --data-dir=PIPE")]
+    public async Task A_snapshot_that_is_unpacked_into_a_pipe_is_refused(string command)
+    {
+        using EtcdSample sample = new("snapshot-3.5.30");
+        (string pipe, string target) = (Path.Combine(sample.Root, "pipe"), Path.Combine(sample.Root, "restored"));
+        Assert.Equal(0, (await Programs.RunAsync("mkfifo", "", pipe)).ExitCode);
+        // Opened for both directions, so that it need not wait for a reader.
+        await using FileStream writer = new(pipe, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite, bufferSize: 0);
+        await writer.WriteAsync((await File.ReadAllBytesAsync(Path.Combine(sample.Root, "snapshot.db"))).AsMemory(0, 4096));
+
+        (int exitCode, string output) = await Tool.RunAsync([.. command.Split(' ').Select(word => word
+            .Replace("PIPE", pipe, StringComparison.Ordinal).Replace("TARGET", target, StringComparison.Ordinal))]);
+
+        Assert.Equal(1, exitCode);
+        Assert.Contains("pipe is a pipe", output, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(target));
+    }
+
     private static async Task PackAsync(string format, string snapshot, string packed)
     {
         if (format == "lz4")

@@ -70,6 +70,8 @@ internal sealed class ExtractedBackupFile : IDisposable
         using DecryptingStream content = new(file, EncryptedBackupFormat.StandaloneBackupName, keyRing, displayName);
         if (content.KeyId != 0)
             return ExtractToTemporaryFile(allowPartial, content.CopyTo);
+        if (!file.CanSeek)
+            throw new IOException($"{displayName} is a pipe, and a backup must be read more than once. Save it to a file, and specify that file.");
         Span<byte> leadingBytes = stackalloc byte[UnencryptedChainMagic.Length];
         return leadingBytes[..content.ReadAtLeast(leadingBytes, leadingBytes.Length, throwOnEndOfStream: false)].SequenceEqual(UnencryptedChainMagic)
             ? throw new IOException($"{displayName} was renamed. {OriginalNameHint}")

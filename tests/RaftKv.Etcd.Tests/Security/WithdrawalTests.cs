@@ -121,6 +121,7 @@ public sealed class WithdrawalTests
         IOException error = Assert.Throws<IOException>(() => new Cli.Settings.EtcdCertificateValidator(files["revoked.crl"]));
 
         Assert.Contains("revoked.crl cannot be read as a certificate revocation list", error.Message, StringComparison.Ordinal);
+        Assert.Contains("List 2 is", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -12,6 +12,22 @@ public sealed class GroupPlacementTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
+    public async Task A_call_for_a_group_that_is_being_opened_names_the_other_call()
+    {
+        await using HostCluster cluster = await StartAsync(hosts: 3, 1);
+        GroupId group = new(2);
+        Task<RaftKvException>? refusal = null;
+
+        await cluster[3].JoinGroupAsync(group, store =>
+        {
+            refusal = Assert.ThrowsAsync<RaftKvException>(() => cluster[3].ForgetGroupAsync(group, Token));
+            return new ListMachine(store, 100);
+        }, Token);
+
+        Assert.StartsWith("Another call is starting or forgetting group 2", (await refusal!).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_new_group_uses_the_address_to_which_the_other_groups_have_moved_a_host()
     {
         await using HostCluster cluster = await StartAsync(hosts: 3, 1, 2);

@@ -41,11 +41,11 @@ internal sealed class RevocationList
     /// <exception cref="CryptographicException">The file has no list, or a list is damaged.</exception>
     public static IReadOnlyList<RevocationList> ReadAll(byte[] file)
     {
+        List<RevocationList> lists = [];
         try
         {
             if (file.AsSpan().IndexOf("-----BEGIN"u8) < 0)
                 return [new RevocationList(file)];
-            List<RevocationList> lists = [];
             for (ReadOnlySpan<byte> rest = file; rest.IndexOf(PemHeader) is >= 0 and var start;)
             {
                 rest = rest[start..];
@@ -59,7 +59,7 @@ internal sealed class RevocationList
         }
         catch (AsnContentException e)
         {
-            throw new CryptographicException(e.Message, e);
+            throw new CryptographicException($"List {lists.Count + 1} is damaged: {e.Message}", e);
         }
     }
 
