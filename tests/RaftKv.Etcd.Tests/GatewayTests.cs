@@ -12,6 +12,23 @@ public sealed class GatewayTests
 {
     private static readonly HttpClient Http = new();
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(99)]
+    public async Task A_compacted_or_future_revision_in_the_branch_that_is_not_taken_does_not_fail_a_write(int revision)
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        await PostAsync(server, "kv/put", """{"key":"YQ=="}""");
+        await PostAsync(server, "kv/compaction", """{"revision":2}""");
+        using StringContent content = new($$$"""
+            {"success":[{"request_put":{"key":"YQ=="}}],"failure":[{"request_range":{"key":"YQ==","range_end":"eg==","revision":{{{revision}}} }}]}
+            """);
+
+        using HttpResponseMessage response = await Http.PostAsync(new Uri($"{server.Url}/v3/kv/txn"), content);
+
+        Assert.Contains("\"succeeded\":true", await response.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task JSON_calls_return_the_status_and_fields_that_scripts_expect()
     {

@@ -35,7 +35,7 @@ internal static class WriteResponseEstimator
                 using RangeReader reader = await store.OpenRangeAsync(keys, options, cancellationToken).ConfigureAwait(false);
                 reader.Skim((pair, valueBytes) => bytes += ResponseMemoryLimiter.EstimateBytes(pair) + valueBytes);
             }
-            catch (Exception e) when (e is RaftKvException or InvalidRequestException)
+            catch (Exception e) when (e is RaftKvException or InvalidRequestException or CompactedException or FutureRevisionException)
             {
                 // The write reports the error if it applies. It may not, as for a compacted revision in the branch that is not taken.
             }
