@@ -16,15 +16,17 @@ public sealed class GroupPlacementTests
     {
         await using HostCluster cluster = await StartAsync(hosts: 3, 1);
         GroupId group = new(2);
-        Task<RaftKvException>? refusal = null;
+        Task forgetting = Task.CompletedTask;
+        async Task ForgetAsync() => await cluster[3].ForgetGroupAsync(group, Token);
 
         await cluster[3].JoinGroupAsync(group, store =>
         {
-            refusal = Assert.ThrowsAsync<RaftKvException>(() => cluster[3].ForgetGroupAsync(group, Token));
+            forgetting = ForgetAsync();
             return new ListMachine(store, 100);
         }, Token);
 
-        Assert.StartsWith("Another call is starting or forgetting group 2", (await refusal!).Message, StringComparison.Ordinal);
+        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => forgetting);
+        Assert.StartsWith("Another call is starting or forgetting group 2", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]
