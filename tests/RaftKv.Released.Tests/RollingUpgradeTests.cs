@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
+using System.Net.NetworkInformation;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using RaftKv.Client;
 using RaftKv.Coordination;
 using RaftKv.Watch;
@@ -12,12 +14,15 @@ namespace RaftKv.Released.Tests;
 public sealed class RollingUpgradeTests : IAsyncDisposable
 {
     private const int PutsBetweenSteps = 200;
+    private const int AcceptedEvent = 22;
+    private const int RefusedEvent = 23;
 
     private readonly TemporaryFolder _folder = new();
     private readonly string[] _clientUrls = [ServerProcess.FreeUrl(), ServerProcess.FreeUrl(), ServerProcess.FreeUrl()];
     private readonly string[] _peerUrls = [ServerProcess.FreeUrl(), ServerProcess.FreeUrl(), ServerProcess.FreeUrl()];
     private readonly ServerProcess?[] _members = new ServerProcess?[3];
     private readonly ConcurrentDictionary<string, long> _acknowledged = new();
+    private readonly ConcurrentQueue<string> _endedLogs = new();
     private readonly HttpClient _http = new();
     private long _watched;
 
@@ -39,6 +44,7 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
         using CancellationTokenSource stopWatching = new();
         Task writing = Task.WhenAll(Enumerable.Range(0, 4).Select(writer => WriteAsync(client, writer, stopWriting.Token)));
         Task watching = WatchAsync(client, stopWatching.Token);
+        Task renewing = RenewAsync(client, stopWriting.Token);
         try
         {
             // The first member is killed, not stopped, and the second is taken back once.
@@ -47,25 +53,31 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
                     (2, ServerProcess.RaftKv)])
             {
                 await WritesGoOnAsync(writing);
+                if (commit is null && program == released)
+                    await OpenUrgentConnectionsAsync(leader: 0, follower: member);
                 if (member != 0)
                     await _members[member]!.TerminateAsync();
                 await StartAsync(member, program);
             }
 
             await WritesGoOnAsync(writing);
+            if (commit is null)
+                await OpenUrgentConnectionsAsync(leader: 0, follower: 2);
         }
         finally
         {
             await stopWriting.CancelAsync();
         }
 
-        await writing;
+        await Task.WhenAll(writing, renewing);
         long last = (await client.PutAsync("end", "")).Revision;
         await Until.True(() => Volatile.Read(ref _watched) >= last || watching.IsCompleted, "the watch has seen everything");
         await stopWatching.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => watching);
         Assert.False(held.Lost.IsCancellationRequested);
         await AllHoldTheSameAsync(last);
+        if (commit is null)
+            AssertNoWarningAboutConnections();
     }
 
     [Theory, Long]
@@ -113,13 +125,71 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
     private async Task StartAsync(int member, string program)
     {
         if (Interlocked.Exchange(ref _members[member], null) is { } before)
+        {
             await before.DisposeAsync();
+            _endedLogs.Enqueue(before.Log);
+        }
         string cluster = string.Join(',', _peerUrls.Select((url, at) => $"m{at}={url}"));
         _members[member] = await ServerProcess.StartAsync(
             program, Path.Combine(_folder.Path, $"m{member}"), _clientUrls[member], $"--name=m{member}", $"--listen-peer-urls={_peerUrls[member]}",
             $"--initial-advertise-peer-urls={_peerUrls[member]}", $"--initial-cluster={cluster}");
         Uri probe = new($"{_clientUrls[member]}/readyz");
         await Until.True(async () => (await _http.GetAsync(probe)).StatusCode == HttpStatusCode.OK, $"member {member} is ready");
+    }
+
+    // Only a leader and its followers exchange urgent traffic. A follower accepts two main connections, so a third one is urgent.
+    private async Task OpenUrgentConnectionsAsync(int leader, int follower)
+    {
+        await Until.True(
+            async () =>
+            {
+                JsonNode status = await CallAsync(_clientUrls[leader], "status", "{}");
+                string id = status["header"]!["member_id"]!.ToString();
+                if (status["leader"]?.ToString() == id)
+                    return true;
+                foreach (string url in _clientUrls)
+                    await CallAsync(url, "transfer-leadership", $$"""{"targetID":"{{id}}"}""");
+                return false;
+            },
+            $"member {leader} leads");
+        await Until.True(() => CountAccepted(leader) > 2 && CountAccepted(follower) > 2, "urgent connections are open in both directions");
+
+        int CountAccepted(int member) => IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpConnections()
+            .Where(connection => connection.State == TcpState.Established && connection.LocalEndPoint.Port == new Uri(_peerUrls[member]).Port)
+            .DistinctBy(static connection => connection.RemoteEndPoint).Count();
+    }
+
+    private async Task<JsonNode> CallAsync(string url, string method, string body)
+    {
+        using StringContent request = new(body);
+        using HttpResponseMessage response = await _http.PostAsync(new Uri($"{url}/v3/maintenance/{method}"), request);
+        return JsonNode.Parse(await response.Content.ReadAsStringAsync())!;
+    }
+
+    // A slow machine can also cause warnings about a main connection: a long restart, a timeout, or an exit in the middle of a handshake.
+    private void AssertNoWarningAboutConnections()
+    {
+        JsonNode[] lines =
+        [
+            .. _endedLogs.Concat(_members.Select(static member => member!.Log)).SelectMany(static log => log.Split('\n'))
+                .Where(static line => line.StartsWith('{') && line.EndsWith('}')).Select(static line => JsonNode.Parse(line)!),
+        ];
+        Assert.Contains(lines, static line => (int?)line["event-id"] == AcceptedEvent);
+        Assert.Empty(lines.Where(static line => (string?)line["level"] != "info" && IsUnexpected(line)).Select(static line => $"{line["msg"]}"));
+
+        static bool IsUnexpected(JsonNode line) => (int?)line["event-id"] == RefusedEvent
+            ? !Regex.IsMatch($"{line["reason"]}", "^(nothing was received from it|it closed the connection)")
+            : Regex.IsMatch($"{line["msg"]}", "urgent|purpose|frame");
+    }
+
+    private static async Task RenewAsync(RaftKvClient client, CancellationToken stop)
+    {
+        long lease = (await client.Leases.GrantAsync(TimeSpan.FromMinutes(5), cancellationToken: CancellationToken.None)).Id;
+        while (!stop.IsCancellationRequested)
+        {
+            await client.Leases.KeepAliveAsync(lease, CancellationToken.None);
+            await Task.Delay(TimeSpan.FromMilliseconds(50), TimeProvider.System, CancellationToken.None);
+        }
     }
 
     private Task WritesGoOnAsync(Task writing)
@@ -162,9 +232,7 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
             Dictionary<string, long> stored =
                 await client.EnumerateAsync(KeyRange.Prefix("load/")).ToDictionaryAsync(item => item.ValueText, item => item.ModRevision);
             Assert.Empty(_acknowledged.Where(put => stored.GetValueOrDefault(put.Key) != put.Value));
-            using StringContent request = new($$"""{"revision":"{{revision}}"}""");
-            using HttpResponseMessage response = await _http.PostAsync(new Uri($"{member.Url}/v3/maintenance/hashkv"), request);
-            hashes.Add(JsonNode.Parse(await response.Content.ReadAsStringAsync())!["hash"]!.ToString());
+            hashes.Add((await CallAsync(member.Url, "hashkv", $$"""{"revision":"{{revision}}"}"""))["hash"]!.ToString());
         }
 
         Assert.Single(hashes);

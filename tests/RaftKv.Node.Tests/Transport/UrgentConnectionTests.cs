@@ -1,3 +1,4 @@
+using System.Net;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Start;
 using RaftKv.Node.Tests.Support;
@@ -72,6 +73,58 @@ public sealed class UrgentConnectionTests
         Assert.Single(former.Log.LinesOf(AcceptedEvent));
     }
 
+    [Fact, Long]
+    public async Task A_peer_that_was_rolled_back_behind_a_silent_main_connection_gets_no_urgent_one()
+    {
+        await using TcpMember one = new(1) { HasUrgentConnections = true, SilenceTimeout = TimeSpan.FromSeconds(2) };
+        await using TcpMember two = new(2) { HasUrgentConnections = true }, former = new(2);
+        await using TcpRelay address = new(two.Address.Port);
+        two.Start((1, one.Address));
+        one.Start((2, AddressOf(address)));
+        await Until.True(() => one.Transport.PeerFormats.Count == 1, "the main connection is open");
+
+        address.Replace(former.Address.Port);
+        former.Start((1, one.Address));
+        await SendUntilAsync(one, () => !former.Received.Messages.IsEmpty, "the main connection is replaced");
+
+        Assert.Empty(former.Log.LinesOf(RefusedEvent));
+    }
+
+    // A peer's urgent handshake follows its main one, so each peer still needs only one slot.
+    [Fact]
+    public async Task As_many_peers_as_there_are_handshake_slots_open_both_connections_at_once_from_one_address()
+    {
+        const int PeerCount = 8;
+        await using TcpMember hub = new(100) { HasUrgentConnections = true, HalfOpenMax = PeerCount };
+        await using TcpRelay address = new(hub.Address.Port);
+        TcpMember[] peers =
+            [.. Enumerable.Range(1, PeerCount).Select(static id => new TcpMember(id) { HasUrgentConnections = true, ElectionTimeout = Millis(1) })];
+        TaskCompletionSource room = new();
+        try
+        {
+            hub.Received.Room = room.Task;
+            hub.Start([.. peers.Select(static peer => (peer.Id.Value, (EndPoint)peer.Address))]);
+            Array.ForEach(peers, peer => peer.Start((hub.Id.Value, AddressOf(address))));
+
+            await Until.True(
+                () =>
+                {
+                    for (int count = 0; count < 20; count++)
+                        Array.ForEach(peers, peer => SendHeartbeat(peer, hub));
+                    return hub.Received.UrgentCopies.DistinctBy(static copy => copy.From).Count() == PeerCount;
+                },
+                "each peer uses an urgent connection");
+
+            Assert.Equal(2 * PeerCount, address.AcceptedCount);
+            Assert.Empty(hub.Log.LinesOf(RefusedEvent));
+        }
+        finally
+        {
+            room.SetResult();
+            await Task.WhenAll(peers.Select(static peer => peer.DisposeAsync().AsTask()));
+        }
+    }
+
     [Fact]
     public async Task A_broken_urgent_connection_is_replaced_and_an_exit_is_still_noticed()
     {
@@ -144,6 +197,8 @@ public sealed class UrgentConnectionTests
 
     private static TimeSpan Millis(int count) => TimeSpan.FromMilliseconds(count);
 
+    private static IPEndPoint AddressOf(TcpRelay relay) => new(IPAddress.Loopback, relay.Port);
+
     private static ClusterIdentityTracker Track(long id, PeerOriginTable histories)
     {
         ClusterIdentityTracker tracker = new(new NodeId(id), "orders", processInstanceId: id) { PeerOrigins = histories };
@@ -173,9 +228,10 @@ public sealed class UrgentConnectionTests
         },
         description);
 
-    private void SendHeartbeat(TcpMember from)
+    private void SendHeartbeat(TcpMember from, TcpMember? to = null)
     {
-        from.Transport.Send(new Heartbeat { Header = Header, Commit = default, Round = ++_round });
+        MessageHeader header = to is null ? Header : new(default, from.Id, to.Id, new Term(1));
+        from.Transport.Send(new Heartbeat { Header = header, Commit = default, Round = ++_round });
         from.Transport.Flush();
     }
 }

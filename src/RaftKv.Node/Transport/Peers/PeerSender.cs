@@ -330,7 +330,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         _urgentSender = urgentSender;
         OnFormatsChanged();
         Flush();
-        string reason = WaitForClose(connection, urgentSender?.Backlog);
+        string reason = WaitForClose(connection, urgentSender);
         _urgentSender = null;
         lock (_sendLock)
             _connection = null;
@@ -342,7 +342,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     }
 
     // Returns why the connection ended.
-    private static string WaitForClose(PeerConnection connection, BacklogDetector? backlog)
+    private static string WaitForClose(PeerConnection connection, UrgentSender? urgentSender)
     {
         try
         {
@@ -350,8 +350,8 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             do
             {
                 status = FrameReader.Read(connection, connection.Format, ReturnedBodyBytesMax, out FrameKind kind, out _);
-                if ((status, kind) == (FrameReadStatus.Done, FrameKind.Echo))
-                    backlog?.OnEcho(ConnectionTime.Now);
+                if (status == FrameReadStatus.Done)
+                    urgentSender?.OnMainConnectionFrame(kind);
             }
             while (status == FrameReadStatus.Done);
             if (status != FrameReadStatus.NeedMore)
