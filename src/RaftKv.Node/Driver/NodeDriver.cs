@@ -322,7 +322,7 @@ public sealed class NodeDriver
 
     private void ReceiveRaftMessage(Message message, bool isUrgentCopy)
     {
-        if (!_components.Requests.CatchUpTracker.HeartbeatCopies.Accepts(message, isUrgentCopy))
+        if (!_components.Requests.HeartbeatCopies.Accepts(message, isUrgentCopy))
             return;
         if (_components.SnapshotCoordinator.IsInstalling)
         {

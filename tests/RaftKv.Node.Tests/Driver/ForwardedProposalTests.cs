@@ -62,6 +62,25 @@ public sealed class ForwardedProposalTests
         Assert.Equal(new Term(1), _member.LastForwarded.Term);
     }
 
+    [Fact]
+    public void A_proposal_is_not_resent_while_its_response_may_wait_behind_the_entries_of_the_leader()
+    {
+        const int LagTicks = 15;
+        Forward();
+        for (int round = 2; round < 45; round++)
+        {
+            _member.Input(TickInput.Instance);
+            _member.ReceiveHeartbeat(1, round, isUrgentCopy: true);
+            if (round - LagTicks > 1)
+                _member.ReceiveHeartbeat(1, round - LagTicks);
+        }
+        Assert.Equal(1, _member.Forwarded);
+
+        _member.ReceiveHeartbeat(1, round: 45);
+
+        Assert.Equal(2, _member.Forwarded);
+    }
+
     [Theory]
     [InlineData(ProposeStatus.Busy, RaftKvError.Busy)]
     [InlineData(ProposeStatus.TooLarge, RaftKvError.TooLarge)]

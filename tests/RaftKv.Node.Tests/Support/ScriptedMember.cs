@@ -70,8 +70,11 @@ internal sealed class ScriptedMember : DrivenMember
 
     public void Receive(Message message) => Input(new MessagesInput([message]));
 
-    public void ReceiveHeartbeat(long term) =>
-        Receive(new Heartbeat { Header = new(default, Leader, Self, new Term(term)), Commit = LogIndex.Zero, Round = 1 });
+    public void ReceiveHeartbeat(long term, long round = 1, bool isUrgentCopy = false)
+    {
+        Heartbeat heartbeat = new() { Header = new(default, Leader, Self, new Term(term)), Commit = LogIndex.Zero, Round = round };
+        Input(new MessagesInput([heartbeat]) { AreUrgentCopies = isUrgentCopy });
+    }
 
     /// <summary>The leader sends entries that begin the log, all of them committed.</summary>
     public void ReceiveEntries(long term, params Entry[] entries) => ReceiveEntries(term, entries, entries[^1].Index);

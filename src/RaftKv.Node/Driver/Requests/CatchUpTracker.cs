@@ -7,7 +7,7 @@ namespace RaftKv.Node.Driver;
 /// Tracks whether the state machine lags the leader by less than a request timeout. A heartbeat's commit index is capped at this member's log, so the
 /// member uses a ReadIndex request instead: once after startup, and again after it has fallen behind or lost its leader.
 /// </summary>
-internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
+internal sealed class CatchUpTracker(DriverContext context, PendingReads reads, HeartbeatCopyTracker heartbeatCopies)
 {
     private readonly DriverState _state = context.State;
 
@@ -19,8 +19,6 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     // The commit index that a leader last sent, and its value at the start of the current request-timeout interval.
     private LogIndex _leaderCommit;
     private LogIndex _leaderCommitAtIntervalStart;
-
-    public HeartbeatCopyTracker HeartbeatCopies { get; } = new(context);
 
     public bool IsCaughtUp { get; private set; }
 
@@ -53,7 +51,7 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     public void Tick()
     {
         LeaderlessTicks = _state.Role == Role.Leader || _state.IsQuiesced ? 0 : LeaderlessTicks + 1;
-        if (HasLostLeader || HeartbeatCopies.LagTicks > LagCheckIntervalTicks)
+        if (HasLostLeader || heartbeatCopies.LagTicks > LagCheckIntervalTicks)
             (IsCaughtUp, _readIndexResult) = (false, null);
         if (_state.CurrentTick % LagCheckIntervalTicks != 0)
             return;

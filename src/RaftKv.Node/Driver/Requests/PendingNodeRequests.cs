@@ -8,11 +8,13 @@ internal sealed class PendingNodeRequests(DriverContext context)
     private readonly RaftCore _core = context.Core;
     private readonly DriverState _state = context.State;
 
-    public PendingProposals Proposals { get; } = new(context.Options);
+    public HeartbeatCopyTracker HeartbeatCopies { get; } = new(context);
+
+    public PendingProposals Proposals => field ??= new PendingProposals(context.Options, HeartbeatCopies);
 
     public PendingReads Reads { get; } = new(context.Options);
 
-    public CatchUpTracker CatchUpTracker => field ??= new CatchUpTracker(context, Reads);
+    public CatchUpTracker CatchUpTracker => field ??= new CatchUpTracker(context, Reads, HeartbeatCopies);
 
     public LeadershipTransferManager LeadershipTransfers { get; } = new(context.Options);
 

@@ -12,7 +12,7 @@ namespace RaftKv.Node.Driver;
 /// delivered twice, with only the second copy arriving after the leader was deposed (test
 /// A_forwarded_proposal_refused_after_it_was_appended_is_applied_once).
 /// </remarks>
-internal sealed class PendingProposals(NodeDriverOptions options)
+internal sealed class PendingProposals(NodeDriverOptions options, HeartbeatCopyTracker heartbeatCopies)
 {
     private const int BatchProposalsMax = 1024;
     private const int BatchBytesMax = 1024 * 1024;
@@ -25,7 +25,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     // Proposals of this member's current leadership that complete on commit, in log order.
     private readonly Queue<(LogPosition Position, ProposalInput Proposal)> _uncommittedProposals = new();
 
-    // Proposals that were forwarded and had no response when the leader was lost. If the same leader returns, they are forwarded again.
+    // Proposals that were forwarded and had no response when the leader was lost, or while it lagged. They are forwarded again when that ends.
     private readonly List<long> _requestIdsToForwardAgain = [];
     private List<ProposalInput> _unsentProposals = [];
     private List<ProposalInput> _proposalsBeingSent = [];
@@ -34,6 +34,9 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private bool _isWaitingForLeader;
 
     public int Count => _requests.Count;
+
+    // A missing response is then probably queued. Repeating every proposal would multiply the load of a link that is already too narrow.
+    private bool AreLeaderMessagesLate => heartbeatCopies.RecentLagTicks >= options.ElectionTicks;
 
     /// <summary>Whether the oldest proposal has used more than half of its timeout.</summary>
     public bool IsBacklogged(long nowTick) => _requests.First is { } oldest && oldest.DeadlineTick - nowTick < (options.RequestTicks + 1) / 2;
@@ -50,7 +53,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     /// <summary>Hands unsent proposals to the core, in batches.</summary>
     public void SubmitUnsent(RaftCore core)
     {
-        if (_requestIdsToForwardAgain.Count > 0 && core.Leader != NodeId.None)
+        if (_requestIdsToForwardAgain.Count > 0 && core.Leader != NodeId.None && !AreLeaderMessagesLate)
             ResendForwardedProposals(core);
         if (_unsentProposals.Count == 0 || _isWaitingForLeader)
             return;
@@ -94,7 +97,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             // The request or its response was lost. Within one term the leader deduplicates by request ID, so it is safe to resend.
             case ProposeStatus.Unknown when core.Term == proposal.LastSentInTerm:
                 proposal.WasForwardedTwice = true;
-                if (core.Propose(proposal.RequestId, proposal.Envelope).Status == ProposeStatus.NoLeader)
+                if (AreLeaderMessagesLate || core.Propose(proposal.RequestId, proposal.Envelope).Status == ProposeStatus.NoLeader)
                     _requestIdsToForwardAgain.Add(proposal.RequestId);
                 break;
             default:
