@@ -164,10 +164,7 @@ public sealed class AdmissionQueueTests
     [InlineData(true, 3, 3, 0.1, 0), InlineData(true, 1, 3, 0.6, 0), InlineData(true, 1, 2, 0, 6)]
     public void Few_writes_time_out_long_after_the_link_has_narrowed(bool areClients, int writerCount, double excess, double flush, int backlog)
     {
-        BottleneckModel model = new() { HasTimeouts = true };
-        for (int i = 0; i < writerCount; i++)
-            model.Flood(areClients ? model.AddClient() : model.AddWriter(isLeader: i == 0), 10_000, 30.0 / writerCount, from: i * 0.003, until: 40);
-        model.At(3, () => (model.BytesPerSecond, model.FlushSeconds) = (300_000 / excess, flush));
+        BottleneckModel model = NarrowLinkUnderSteadyLoad(areClients, writerCount, bytes: 10_000, perSecond: 30, excess, flush);
         if (backlog > 0)
             model.At(4, () => _ = model.WriteAsync(model.AddWriter(), (int)(backlog * model.BytesPerSecond)));
         model.Run();
@@ -175,6 +172,33 @@ public sealed class AdmissionQueueTests
         BottleneckModel.Call[] lateCalls = [.. model.Calls.Where(static call => call.StartedAt > 20)];
         Assert.InRange(lateCalls.Count(static call => call is { SentAs: not null, IsUseful: false }), 0, lateCalls.Length / 10);
         Assert.Contains(lateCalls, static call => call.IsUseful);
+    }
+
+    [Theory]
+    [InlineData(false, 2, 13_000, 175, 1.9, 0.2), InlineData(false, 5, 39_000, 45, 2.5, 0), InlineData(false, 1, 7000, 185, 2.5, 0.5)]
+    [InlineData(false, 2, 46_000, 154, 2.7, 0.2), InlineData(true, 14, 41_000, 153, 2.9, 0), InlineData(true, 7, 46_000, 74, 3, 0)]
+    public void No_write_times_out_once_the_queue_of_a_narrowed_link_has_drained(
+        bool areClients, int writerCount, int bytes, double perSecond, double excess, double flush)
+    {
+        BottleneckModel model = NarrowLinkUnderSteadyLoad(areClients, writerCount, bytes, perSecond, excess, flush);
+        model.Run();
+
+        Assert.DoesNotContain(model.Calls, static call => call is { StartedAt: > 10, SentAs: not null, IsUseful: false });
+        Assert.Contains(model.Calls, static call => call is { StartedAt: > 10, IsUseful: true });
+    }
+
+    [Fact]
+    public void A_burst_after_a_pause_does_not_overrun_a_link_that_has_narrowed_meanwhile()
+    {
+        BottleneckModel model = new() { BytesPerSecond = 50e6, LatencySeconds = 0.02 };
+        AdmissionQueue writer = model.AddWriter();
+        model.Flood(writer, 20_000, perSecond: 1000, from: 0, until: 3);
+        model.At(10, () => model.BytesPerSecond = 500_000);
+        model.Flood(writer, 20_000, perSecond: 5000, from: 11, until: 11.2);
+        model.Run();
+
+        Assert.DoesNotContain(model.Calls, static call => call is { SentAs: not null, IsUseful: false });
+        Assert.Contains(model.Calls, static call => call is { StartedAt: > 10, IsUseful: true });
     }
 
     [Theory]
@@ -232,13 +256,13 @@ public sealed class AdmissionQueueTests
         Assert.InRange(model.Calls.Where(static call => call.StartedAt > 12).Average(static call => call.EndedAt - call.StartedAt), 0, 2 * flush);
     }
 
-    [Fact]
-    public void A_follower_with_a_light_load_is_served_while_the_leader_floods()
+    [Theory, InlineData(12_500_000, 2000, 200), InlineData(7_200_000, 500, 300), InlineData(9_600_000, 1000, 300)]
+    public void A_follower_with_a_light_load_is_served_while_the_leader_floods(double bytesPerSecond, int bytes, double perSecond)
     {
-        BottleneckModel model = new() { BytesPerSecond = 12_500_000 };
+        BottleneckModel model = new() { BytesPerSecond = bytesPerSecond };
         AdmissionQueue follower = model.AddWriter(isLeader: false);
-        model.Flood(follower, 2000, 200, from: 0, until: 15);
-        model.Flood(model.AddWriter(), 50_000, 1000, from: 1, until: 15);
+        model.Flood(follower, bytes, perSecond, from: 0, until: 15);
+        model.Flood(model.AddWriter(), 50_000, 4 * bytesPerSecond / 50_000, from: 1, until: 15);
         model.Run();
 
         Assert.DoesNotContain(model.Calls, call => call.Writer == follower && !call.IsUseful);
@@ -355,5 +379,16 @@ public sealed class AdmissionQueueTests
         Assert.Equal(8, model.Calls.Count(static call => call.Failure is RaftKvException { Error: RaftKvError.Busy }));
         model.Run();
         Assert.Equal(13, model.Calls.Count(static call => call.IsUseful));
+    }
+
+    // After three seconds, the load exceeds the link's capacity by the given factor.
+    private static BottleneckModel NarrowLinkUnderSteadyLoad(
+        bool areClients, int writerCount, int bytes, double perSecond, double excess, double flush)
+    {
+        BottleneckModel model = new() { HasTimeouts = true };
+        for (int i = 0; i < writerCount; i++)
+            model.Flood(areClients ? model.AddClient() : model.AddWriter(isLeader: i == 0), bytes, perSecond / writerCount, i * 0.003, until: 40);
+        model.At(3, () => (model.BytesPerSecond, model.FlushSeconds) = (perSecond * bytes / excess, flush));
+        return model;
     }
 }

@@ -135,6 +135,44 @@ public sealed class AdmissionPropertyTests
         void Put(int number) => world.Track(world.AllStores[number % 3].PutAsync($"{number}", value));
     }
 
+    [Long]
+    [Theory, InlineData(260_000, 6700, 3, true), InlineData(400_000, 8000, 2.5, true)]
+    [InlineData(370_000, 6000, 2, false), InlineData(320_000, 6000, 4, false)]
+    public void Three_floods_on_narrow_links_leave_no_outcome_unknown(int bytesPerSecond, int valueBytes, double excess, bool hasUrgentConnections)
+    {
+        AdmissionWorld world = new(members: 3);
+        if (!hasUrgentConnections)
+            world.BreakUrgentConnections();
+        byte[] value = new byte[valueBytes];
+        new Random(1).NextBytes(value);
+        double perSecond = excess * bytesPerSecond / valueBytes;
+        world.SetLinkBytesPerSecond(bytesPerSecond);
+        world.Repeat(perSecond / 10, until: 3, Put);
+        world.At(3, () => world.Repeat(perSecond, until: 20, Put));
+        world.Run();
+
+        Assert.Equal(0, world.Calls.Count(static call => call.Failure is { Outcome: WriteOutcome.Unknown }));
+        Assert.Contains(world.Calls, static call => call is { StartedAt: > 15, HasSucceeded: true });
+
+        void Put(int number) => world.Track(world.AllStores[number % 3].PutAsync($"{number}", value));
+    }
+
+    // The writes that were in flight need more than a timeout. Until they have drained, each further write only adds an unknown outcome.
+    [Long]
+    [Theory, InlineData(5, 12), InlineData(6, 28), InlineData(7, 32)]
+    public void Writes_succeed_again_after_the_links_have_narrowed_far_below_a_steady_load(int excess, double recoveredAt)
+    {
+        AdmissionWorld world = new(members: 3);
+        byte[] value = new byte[4000];
+        new Random(1).NextBytes(value);
+        world.Repeat(75, until: 48, number => world.Track(world.AllStores[number % 3].PutAsync($"{number}", value)));
+        world.At(3, () => world.SetLinkBytesPerSecond(75 * value.Length / excess));
+        world.Run();
+
+        int successes = world.Calls.Count(call => call.StartedAt >= recoveredAt && call.HasSucceeded);
+        Assert.InRange(successes / (75.0 / excess * (48 - recoveredAt)), 0.6, 1.1);
+    }
+
     // If admitted commands became too old while they wait for the previous batch, each batch would hold only one or two.
     [Long]
     [Theory, InlineData(0.15), InlineData(0.2)]

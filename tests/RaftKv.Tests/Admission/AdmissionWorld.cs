@@ -7,6 +7,7 @@ using RaftKv.Node.Limits;
 using RaftKv.Objects;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Network;
 using RaftKv.Testing.World;
 using RaftKv.Transactions;
 
@@ -83,6 +84,16 @@ internal sealed class AdmissionWorld
         Cluster.Network.BandwidthLimiter.QueueMicrosMax = long.MaxValue;
         foreach (SimulatedNode node in Cluster.Nodes)
             Cluster.Network.BandwidthLimiter.SetLimit(node.Id, bytesPerSecond);
+    }
+
+    /// <summary>Leaves only the main connections, as with a custom transport.</summary>
+    public void BreakUrgentConnections()
+    {
+        foreach (SimulatedNode from in Cluster.Nodes)
+        {
+            foreach (SimulatedNode to in Cluster.Nodes.Where(node => node != from))
+                Cluster.Network.SetConnectionFault(from.Id, to.Id, isUrgent: true, ConnectionFault.Broken);
+        }
     }
 
     public LockHandle[] AcquireLockOnEachMember() => [.. AllStores.Select((store, index) => Await(store.Locks.AcquireAsync($"lock/{index}")))];

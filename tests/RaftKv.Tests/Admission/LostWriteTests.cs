@@ -13,13 +13,14 @@ public sealed class LostWriteTests
     [InlineData(1, 1.2, 1000, 0.1)]
     [InlineData(3, 4, 100, 0.001)]
     [InlineData(3, 4, 10_000, 0.001)]
+    [InlineData(8, 12, 10_000, 0.275)]
     public void Only_the_dropped_writes_fail(int dropsOneIn, double seconds, int valueBytes, double roundTripSeconds)
     {
         AdmissionWorld world = new() { ClientRoundTripSeconds = roundTripSeconds };
         (int requests, int dropped) = (0, 0);
         world.DropsClientRequest = () => world.Seconds > 1 && world.Seconds < 1 + seconds && requests++ % dropsOneIn == 0 && ++dropped > 0;
 
-        world.Repeat(100, until: 7, number => world.Track(world.Client.PutAsync(KeyRange.ToUtf8($"{number}"), new byte[valueBytes])));
+        world.Repeat(100, until: Math.Max(7, seconds + 3), number => world.Track(world.Client.PutAsync($"{number}", new byte[valueBytes])));
         world.Run();
 
         Assert.Equal(dropped, world.Calls.Count(static call => !call.HasSucceeded));
