@@ -41,8 +41,10 @@ public sealed class MutantTests
     public void A_mutant_is_caught(string name)
     {
         Mutant mutant = All[name];
+        Func<string?>[]? rows = mutant.TestName is { } test ? TestRows.Of(test) : null;
+        SeedSearch search = new(mutant, seed => rows is null ? Draw(mutant, seed) : rows.ElementAtOrDefault((int)seed - 1), SearchWarnings.Add);
 
-        (ulong Seed, string Failure)? found = new SeedSearch(mutant, seed => Draw(mutant, seed), SearchWarnings.Add).Find(SeedsMax);
+        (ulong Seed, string Failure)? found = search.Find(SeedsMax);
 
         Assert.True(
             found is not null,

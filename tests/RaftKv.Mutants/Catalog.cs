@@ -44,6 +44,7 @@ public static partial class Catalog
             yield return new Mutant(Path.GetFileNameWithoutExtension(path), parts["name"].Value, seed, replacements)
             {
                 ScenarioName = parts[parts["scenario"].Success ? "scenario" : "name"].Value,
+                TestName = parts["test"].Success ? parts["test"].Value : null,
             };
         }
     }
@@ -59,7 +60,8 @@ public static partial class Catalog
     }
 
     [GeneratedRegex(
-        @"\A(?<name>\w+): .+\n  seed (?<seed>\d+)(\n  scenario (?<scenario>\w+))?(\n  in (?<file>\S+)\n  - (?<old>.+)\n  \+ (?<new>.*\$on.*))+\z")]
+        @"\A(?<name>\w+): .+\n  seed (?<seed>\d+)(\n  scenario (?<scenario>\w+)|\n  test (?<test>\w+))?"
+        + @"(\n  in (?<file>\S+)\n  - (?<old>.+)\n  \+ (?<new>.*\$on.*))+\z")]
     private static partial Regex Entry();
 
     [GeneratedRegex(@"(?m)^seed \d+")]

@@ -9,4 +9,7 @@ public sealed record Mutant(string Project, string Name, ulong Seed, IReadOnlyLi
 {
     /// <summary>The name of its file in the folder Scenarios, which most mutants do not have.</summary>
     public string ScenarioName { get; init; } = Name;
+
+    /// <summary>The test that catches it in place of a simulation, or null. A seed is then the number of one of its rows, from 1.</summary>
+    public string? TestName { get; init; }
 }

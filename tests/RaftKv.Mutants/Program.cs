@@ -20,7 +20,9 @@ if (Environment.GetEnvironmentVariable("RAFTKV_MUTANTS_SINCE") is { } commit)
 
 string tests = Path.Combine(SourceCopy.Folder, "tests", "RaftKv.Mutants.Tests");
 int built = Dotnet(["build", tests, "-v:q", "-p:GenerateDocumentationFile=false", "-p:TreatWarningsAsErrors=false"]);
-int exitCode = built != 0 ? built : Dotnet(["test", "--project", tests, "--no-build", .. args]);
+// The tests in other namespaces are compiled there only so that mutants can name them. They need all their rounds to catch those.
+Environment.SetEnvironmentVariable("RAFTKV_ROUNDS", Environment.GetEnvironmentVariable("RAFTKV_ROUNDS") ?? "1");
+int exitCode = built != 0 ? built : Dotnet(["test", "--project", tests, "--no-build", "--filter-namespace", "RaftKv.Mutants.Tests", .. args]);
 SearchWarnings.Print();
 return exitCode;
 

@@ -9,12 +9,14 @@ internal static class SourceCopy
         "src/RaftKv.Client", "src/RaftKv.Etcd", "src/RaftKv.EtcdFiles", "src/RaftKv.Hosting",
         "tests/RaftKv.Etcd.Tests/Simulation", "tests/RaftKv.Simulator", "tests/RaftKv.Tests/Damage", "tests/Support/Core",
         "tests/RaftKv.Raft.Tests", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests", "tests/RaftKv.Tests/Objects/Upgrades",
+        "tests/RaftKv.Tests/Admission",
     ];
 
-    private static readonly string[] Settings =
+    private static readonly string[] SingleFiles =
     [
         "Directory.Build.props", "src/Directory.Build.props", "tests/Directory.Build.props", "tests/LongAttribute.cs", "tests/Seeds.cs",
-        "tests/Support/Directory.Build.props", "samples/Cluster/Processes/FreePorts.cs",
+        "tests/Support/Directory.Build.props", "samples/Cluster/Processes/FreePorts.cs", "tests/RaftKv.Tests/Support/Rounds.cs",
+        "tests/RaftKv.Node.Tests/Runtime/AdmissionQueueTests.cs", "tests/RaftKv.Node.Tests/Support/BottleneckModel.cs",
     ];
 
     public static string Folder { get; } = Path.Combine(Catalog.Root, "artifacts", "mutants");
@@ -27,7 +29,7 @@ internal static class SourceCopy
     public static void Update(MutatedSource source)
     {
         Dictionary<string, string> origins = Projects.SelectMany(project => Files(Under(Catalog.Root, project)))
-            .Concat(Settings.Select(file => Under(Catalog.Root, file)))
+            .Concat(SingleFiles.Select(file => Under(Catalog.Root, file)))
             .ToDictionary(path => Under(Folder, Path.GetRelativePath(Catalog.Root, path)));
         origins[Under(Folder, "src/Directory.Build.targets")] = Under(Catalog.Root, "tests/RaftKv.Mutants/Copy.targets");
         Directory.CreateDirectory(Folder);

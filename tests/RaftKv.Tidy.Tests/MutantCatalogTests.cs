@@ -8,6 +8,15 @@ public sealed class MutantCatalogTests
     [Fact]
     public void Every_mutant_replacement_matches_exactly_one_location() => Offenders.None(new MutatedSource(Catalog.Read()).Errors);
 
+    [Fact]
+    public void Every_test_that_a_mutant_names_exists()
+    {
+        string[] sources = [.. Repository.Files("tests/", "Tests.cs").Select(Repository.Read)];
+
+        Offenders.None(Catalog.Read().Select(static mutant => mutant.TestName).OfType<string>()
+            .Where(test => !sources.Any(source => source.Contains($" {test}(", StringComparison.Ordinal))));
+    }
+
     [Theory]
     [InlineData("VoteRequestHandler.cs", "no such text", "0 times")]
     [InlineData("VoteRequestHandler.cs", "protocol", "times, not once")]

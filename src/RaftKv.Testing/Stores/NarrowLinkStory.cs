@@ -58,7 +58,7 @@ internal sealed class NarrowLinkStory
     }
 
     /// <summary>A seed runs the plot with its remainder.</summary>
-    public static int PlotCount => 7;
+    public static int PlotCount => 8;
 
     private long LoadBytesPerSecond => WritesPerSecond * _value.Length;
 
@@ -74,7 +74,7 @@ internal sealed class NarrowLinkStory
             [
                 story.NarrowOneFollower, story.NarrowAllLinks, story.SendLargeEntry, story.DeleteKeyBehindGrowingLag,
                 story.DeleteKeyBehindSteadyLag, () => story.BreakMainConnections(areOutgoing: true),
-                () => story.BreakMainConnections(areOutgoing: false),
+                () => story.BreakMainConnections(areOutgoing: false), story.FloodThinLinks,
             ];
             plots[seed % (ulong)PlotCount]();
             return null;
@@ -106,6 +106,19 @@ internal sealed class NarrowLinkStory
         long bytesPerSecond = LoadBytesPerSecond * 10 / _random.Range(35, 50);
         Array.ForEach(_nodes, node => Narrow(node, bytesPerSecond));
         Write(20 * Second, writerCount: 3);
+        RequireLocksAndLeader();
+    }
+
+    // The links carry 0.4 to 4 Mbit/s. A light load precedes the flood, and the delay may rise when the flood begins.
+    private void FloodThinLinks()
+    {
+        long bytesPerSecond = (long)(50_000 * Math.Pow(10, _random.Next(100) / 100.0));
+        double writesPerSecond = (double)bytesPerSecond / _value.Length * _random.Range(20, 40) / 10;
+        Array.ForEach(_nodes, node => Narrow(node, bytesPerSecond));
+        Write(3 * Second, writerCount: 3, writesPerSecond / 10);
+        if (_random.Chance(0.5) && _random.Range(20_000, 120_000) is var delayMicros)
+            _cluster.Network.Faults = new() { DelayMicrosMin = delayMicros, DelayMicrosMax = delayMicros };
+        Write(20 * Second, writerCount: 3, writesPerSecond);
         RequireLocksAndLeader();
     }
 
@@ -166,12 +179,13 @@ internal sealed class NarrowLinkStory
     private void Narrow(SimulatedNode node, long bytesPerSecond) => _cluster.Network.BandwidthLimiter.SetLimit(node.Id, bytesPerSecond);
 
     // Overload refuses many of these writes, so their results are ignored.
-    private void Write(long micros, int writerCount = 1)
+    private void Write(long micros, int writerCount = 1, double writesPerSecond = WritesPerSecond)
     {
-        for (long elapsed = 0; elapsed < micros; elapsed += Second / WritesPerSecond)
+        long intervalMicros = (long)(Second / writesPerSecond);
+        for (long elapsed = 0; elapsed < micros; elapsed += intervalMicros)
         {
             _ = _stores[_writeCount % writerCount].PutAsync($"{_writeCount++ % 64}", _value).AsTaskInPlace();
-            _cluster.Run(Second / WritesPerSecond);
+            _cluster.Run(intervalMicros);
         }
     }
 

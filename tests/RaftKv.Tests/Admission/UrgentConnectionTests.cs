@@ -10,6 +10,10 @@ public sealed class UrgentConnectionTests
 
     [Long]
     [Fact]
-    public void Urgent_connections_keep_locks_and_the_leader_but_hide_no_lag_and_no_dead_connection() =>
-        Assert.Empty(Enumerable.Range(0, NarrowLinkStory.PlotCount).Select(static seed => NarrowLinkStory.Run((ulong)seed)).OfType<string>());
+    public void Urgent_connections_keep_locks_and_the_leader_but_hide_no_lag_and_no_dead_connection()
+    {
+        IEnumerable<ulong> seeds = Enumerable.Range(0, Seeds.Rounds(NarrowLinkStory.PlotCount)).Select(static i => Seeds.First + (ulong)i);
+
+        Assert.Empty(seeds.Select(NarrowLinkStory.Run).OfType<string>());
+    }
 }
