@@ -116,6 +116,16 @@ public sealed class AdmissionQueueTests
         Assert.DoesNotContain(model.Calls, static call => call is { SentAs: not null, IsUseful: false });
     }
 
+    [Theory, InlineData(2000, 0.03), InlineData(2500, 0.02)]
+    public void A_flood_from_a_follower_keeps_a_fast_link_busy(double capacity, double latency)
+    {
+        BottleneckModel model = new() { BytesPerSecond = 50_000 * capacity, LatencySeconds = latency };
+        model.Flood(model.AddWriter(isLeader: false), 50_000, 2 * capacity, from: 0, until: 10);
+        model.Run();
+
+        Assert.InRange(model.Calls.Count(static call => call is { IsUseful: true, EndedAt: > 2 and < 10 }) / (8 * capacity), 0.97, 1.03);
+    }
+
     [Fact]
     public void An_import_on_a_fast_link_keeps_few_megabytes_in_flight()
     {

@@ -35,8 +35,6 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     private const double GrowthFactorMin = 1.15;
     private const double IdleGrowthFactorMin = 2;
     private const double IdleGrowthFactorMax = 8;
-
-    // So deep a cut shows whether the load causes the latency.
     private const double ShrinkFactorMax = 0.3;
     private const double QueueDelayLimitFactor = 5.0 / 3;
     private const double ObjectQueueDelayLimitFactor = 5;
@@ -144,12 +142,14 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
             _acceptedLatency = TimeSpan.Zero;
         TimeSpan growthLimit = Max(pipelineLatency + queueDelayLimit, _acceptedLatency);
 
+        // A deep cut shows whether the load causes the latency, but with a short queue it would leave the link idle.
+        double shrinkFactorMax = queueDelay < LeaderQueueFactor * _queueDelay ? 1 : ShrinkFactorMax;
         if (flight.Latency > Max(growthLimit, TimeSpan.FromSeconds(_toleratedSeconds.Value) + queueDelayLimit))
         {
             // The few members shrink at about the same time. One of many clients cannot expect its own cut to shorten the queue.
             if (write.AdmittedAt >= _shrunkAt && (IsMember || flight.Share > 0.5))
                 _probe.OnShrinking();
-            Shrink(write, Math.Min(ShrinkFactorMax, (pipelineLatency + queueDelay) / flight.Latency), isLastingBacklog, load.Now);
+            Shrink(write, Math.Min(shrinkFactorMax, (pipelineLatency + queueDelay) / flight.Latency), isLastingBacklog, load.Now);
         }
         else if (flight.Latency <= growthLimit && write.AdmittedAt >= _shrunkAt)
         {
