@@ -30,8 +30,9 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
 
     private const long StoreBytesMax = 512 * 1024;
 
-    // The extra file size allowed for an open view, which pins the state that it reads and the large values that are removed meanwhile. A view stays
-    // open during the action "hold", or until a slow transfer is canceled after about two election timeouts.
+    // The extra file size allowed for an open view. It pins the state that it reads, the large values that are removed meanwhile, and all pages that
+    // are freed until it counts as long-running. A view stays open during the action "hold", while a backup waits for its target, or until a slow
+    // transfer is canceled after about two election timeouts.
     private const long OpenViewExtraFileBytesMax = 512 * 1024;
 
     private readonly SimulatedCluster _cluster = runner.Cluster;
@@ -79,6 +80,8 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
     {
         if (action.StartsWith("hold ", StringComparison.Ordinal))
             _membersWithOpenView.Add(node.Id);
+        else if (action.StartsWith("backup target hangs ", StringComparison.Ordinal))
+            _membersWithOpenView.UnionWith(_cluster.Nodes.Select(static member => member.Id));
     }
 
     /// <summary>Records that a reader has found damage in a member's state.</summary>
