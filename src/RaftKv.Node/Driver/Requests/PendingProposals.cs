@@ -168,6 +168,9 @@ internal sealed class PendingProposals(NodeDriverOptions options, HeartbeatCopyT
             }
         }
         _unsentProposals.RemoveAll(static proposal => proposal.IsCompleted);
+        // The leader's messages can stay late for days.
+        if (_requestIdsToForwardAgain.Count > 0)
+            _requestIdsToForwardAgain.RemoveAll(requestId => !_sentByRequestId.ContainsKey(requestId));
     }
 
     /// <inheritdoc cref="CommandBufferRecycler.ReturnUnreferenced"/>
