@@ -30,7 +30,7 @@ public sealed class MixedObjectTests
                 foreach (Func<string, Task<string>> replica in replicas)
                 {
                     await replica("sell");
-                    await replica("snapshot");
+                    await Until.True(() => TrySnapshotAsync(replica), "a snapshot is stored");
                     Assert.False(await TryAsync(replica, "fail"));
                     await replica("sell");
                     sold += 2;
@@ -76,6 +76,20 @@ public sealed class MixedObjectTests
 
     private static Task<Func<string, Task<string>>> StartIn(LibraryContext libraries, string directory, int member, IPEndPoint[] addresses) =>
         libraries.Call<Task<Func<string, Task<string>>>>(typeof(ShopReplica), nameof(ShopReplica.StartAsync), directory, member, addresses, 1);
+
+    // The older build abandons its snapshot if the newer one declares its properties or stores a snapshot meanwhile. Its caller must try again.
+    private static async Task<bool> TrySnapshotAsync(Func<string, Task<string>> replica)
+    {
+        try
+        {
+            await replica("snapshot");
+            return true;
+        }
+        catch (Exception failed) when (failed.Message.Contains("another build changed the object meanwhile", StringComparison.Ordinal))
+        {
+            return false;
+        }
+    }
 
     // Each copy of the libraries has its own exception type, so the message tells that another replica has recorded the failure.
     private static async Task<bool> TryAsync(Func<string, Task<string>> replica, string command)

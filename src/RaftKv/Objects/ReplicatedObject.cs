@@ -120,6 +120,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// <exception cref="InvalidOperationException">
     /// The snapshot would change the state, or drop data that a later build stored. No snapshot is stored, and the commands are kept.
     /// </exception>
+    /// <exception cref="RaftKvException">With the error <c>Busy</c>: another build has changed the object meanwhile. Try again.</exception>
     public Task SnapshotAsync(CancellationToken cancellationToken = default) =>
         _runner.Replica.SnapshotManager.SnapshotAsync(ObjectLogEntry.UnconditionalCheckpointMarker, cancellationToken).ToApplication();
 
