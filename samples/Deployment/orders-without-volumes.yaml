@@ -56,7 +56,7 @@ spec:
           env:
             - { name: PublicPort, value: "8080" }
             - { name: Port, value: "5000" }
-            # Clear the value that .NET's images set. Otherwise port 8080 is opened twice.
+            # Clear the value that .NET's images set. Otherwise Kestrel warns that it ignores it.
             - { name: ASPNETCORE_HTTP_PORTS, value: "" }
             - { name: RaftKv__Peers, value: "orders-peers:7001" }
             # Empty, and so ignored, unless the cluster copies the node's zone label to its pods.

@@ -25,8 +25,8 @@ internal static class FrontEnd
         app.MapShop();
         app.MapGet("/ready", static (IKeyValueStore store, CancellationToken cancel) =>
             ShopPages.RespondAsync(async () => Results.Ok(await store.CountAsync(KeyRange.Prefix(Shop.Orders), cancellationToken: cancel))));
-        string console = $"http://{builder.Configuration[Replicas]!.Split(',')[0]}/raftkv/";
-        app.MapGet("/raftkv", () => Results.Redirect(console));
+        if (builder.Configuration["ConsoleUrl"] is { } console)
+            app.MapGet("/raftkv", () => Results.Redirect(console));
         return app;
     }
 }

@@ -21,24 +21,27 @@ internal sealed class Launcher(IConfiguration configuration) : IDisposable
 
     public async Task<int> RunAsync()
     {
-        string[] ports = (configuration["Ports"] ?? "5100,5101,5102,5103,7101,7102,7103").Split(',');
-        if (ports.Length != 1 + 2 * Replicas || !ports.All(static port => ushort.TryParse(port, CultureInfo.InvariantCulture, out _)))
+        string[] ports = (configuration["Ports"] ?? "5100,5101,5102,5103,7101,7102,7103,5201,5202,5203").Split(',');
+        if (ports.Length != 1 + 3 * Replicas || !ports.All(static port => ushort.TryParse(port, CultureInfo.InvariantCulture, out _)))
         {
             await Console.Error.WriteLineAsync(
-                "--Ports takes seven ports: one for the front end, three for the replicas' HTTP, and three for their peer traffic.");
+                "--Ports takes ten ports: one for the front end, and three each for the replicas' HTTP, their peer traffic and their etcd API.");
             return 2;
         }
         string folder = Path.GetFullPath(configuration["Data"] ?? Path.Combine(AppContext.BaseDirectory, "data"));
         using PosixSignalRegistration interrupted = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
         using PosixSignalRegistration ended = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
 
-        string peers = string.Join(',', ports.Skip(1 + Replicas).Select(static port => $"127.0.0.1:{port}"));
-        string doors = string.Join(',', ports.Skip(1).Take(Replicas).Select(static port => $"127.0.0.1:{port}"));
+        string peers = string.Join(',', ports.Skip(1 + Replicas).Take(Replicas).Select(static port => $"127.0.0.1:{port}"));
+        string[] apiPorts = ports[^Replicas..];
+        string endPoints = string.Join(',', apiPorts.Select(static port => $"127.0.0.1:{port}"));
         Task<int>[] all =
         [
-            KeepAsync("The front end", ports[0], $"--urls=http://127.0.0.1:{ports[0]}", $"--{FrontEnd.Replicas}={doors}"),
+            KeepAsync(
+                "The front end", ports[0], $"--urls=http://127.0.0.1:{ports[0]}", $"--{FrontEnd.Replicas}={endPoints}",
+                $"--ConsoleUrl=http://127.0.0.1:{ports[1]}/raftkv/"),
             .. Enumerable.Range(1, Replicas).Select(number => KeepAsync(
-                $"Replica {number}", ports[number], $"--Port={ports[number]}", $"--RaftKv:Peers={peers}",
+                $"Replica {number}", ports[number], $"--Port={ports[number]}", $"--ApiPort={apiPorts[number - 1]}", $"--RaftKv:Peers={peers}",
                 $"--RaftKv:DataDirectory={Path.Combine(folder, $"replica-{number}")}")),
         ];
         await ReportAddressAsync(ports[0]);

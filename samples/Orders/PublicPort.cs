@@ -5,7 +5,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace RaftKv.Samples.Orders;
 
-/// <summary>A port for other machines, as in a pod. It serves the shop and the probes; the console and the etcd API stay on loopback.</summary>
+/// <summary>A port for other machines, as in a pod. It serves the shop and the probes; the console stays on loopback.</summary>
 internal sealed class PublicPort(int port, string[] localNames)
 {
     private static readonly string[] Paths = ["/", "/shop.js", "/shop", "/orders", "/ready", "/live"];

@@ -26,19 +26,20 @@ internal static class Replica
         builder.Services.AddHealthChecks().AddRaftKv();
         builder.Services.AddHostedService<BackOffice>();
         builder.AddShop();
-        // Clients reach the store on the console's port. The JSON gateway is off, because pages of other sites could send JSON, but not gRPC.
-        builder.Services.AddEtcdApi(static api => api.ServesJson = false);
-        IPEndPoint address = new(IPAddress.Loopback, builder.Configuration.GetValue<int>("Port"));
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
+        // The front end reaches the store through the etcd API. On loopback, that needs no users.
+        if (builder.Configuration.GetValue<int?>("ApiPort") is { } apiPort)
+            builder.Services.AddEtcdApi().AddEtcdServer(new IPEndPoint(IPAddress.Loopback, apiPort));
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, builder.Configuration.GetValue<int>("Port")));
         PublicPort? open = PublicPort.Listen(builder);
 
         WebApplication app = builder.Build();
         open?.Guard(app);
         app.MapShop();
-        app.MapEtcdApi();
         app.MapHealthChecks("/ready", new HealthCheckOptions { Predicate = static check => check.Tags.Contains("ready") }).ShortCircuit();
         app.MapHealthChecks("/live", new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") }).ShortCircuit();
-        app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = true);
+        // The shop has no logins, so its console is open to everyone on this machine, live settings included. It is served only on loopback.
+        // In your application, call RequireAuthorization and set WritePolicy instead.
+        app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = console.ShowsConfidentialKeys = true).AllowAnonymous();
         return app;
     }
 }

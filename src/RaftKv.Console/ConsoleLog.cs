@@ -5,7 +5,6 @@ namespace RaftKv.WebConsole;
 /// <summary>The log messages of the console.</summary>
 internal static partial class ConsoleLog
 {
-    [LoggerMessage(190, LogLevel.Warning, "Anyone who reaches the application can {May} the store through the console at {Pattern}. Call "
-        + "RequireAuthorization() on the result of MapRaftKvConsole, or AllowAnonymous() if this is intended")]
-    public static partial void Open(ILogger logger, string may, string pattern);
+    [LoggerMessage(190, LogLevel.Warning, "The console at {Pattern} serves nobody. {Remedy}")]
+    public static partial void Closed(ILogger logger, string pattern, string remedy);
 }

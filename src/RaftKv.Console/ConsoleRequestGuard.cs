@@ -1,6 +1,9 @@
+using System.Security.Claims;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Microsoft.AspNetCore.Authentication;
 using Microsoft.AspNetCore.Authorization;
+using Microsoft.AspNetCore.Authorization.Policy;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Hosting;
@@ -33,14 +36,25 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
     /// <summary>Audits a stream now, before it sends any value.</summary>
     public void AuditStreamStart(HttpContext context) => auditRecorder.RecordRequest(context, failure: null);
 
-    /// <summary>Whether the user may make changes.</summary>
-    public async Task<bool> MayWriteAsync(HttpContext context)
+    /// <summary>Wraps the handler of any endpoint, so that it runs only for requests that the policy admits.</summary>
+    public RequestDelegate WrapWithAdmission(RequestDelegate handler, ConsoleAdmissionPolicy policy) => async context =>
     {
-        if (options.WritePolicy is not { } policy)
-            return options.AllowsWrites;
-        IAuthorizationService authorization = context.RequestServices.GetRequiredService<IAuthorizationService>();
-        return (await authorization.AuthorizeAsync(context.User, context, policy).ConfigureAwait(false)).Succeeded;
-    }
+        if (policy.FindRefusal(context) is not { } refusal)
+        {
+            await handler(context).ConfigureAwait(false);
+            return;
+        }
+        await SendErrorAsync(context, StatusCodes.Status403Forbidden, refusal).ConfigureAwait(false);
+        auditRecorder.RecordRequest(context, failure: null);
+    };
+
+    /// <summary>Whether the user may make changes.</summary>
+    public async Task<bool> MayWriteAsync(HttpContext context) => options.WritePolicy is { } policyName
+        ? (bool)(context.Items[this] ??= await SatisfiesPolicyAsync(context, policyName).ConfigureAwait(false))
+        : options.AllowsWrites;
+
+    /// <inheritdoc cref="HiddenKeyPolicy.SecretNameRanges"/>
+    public bool HasSecretName(ReadOnlyMemory<byte> key) => hiddenKeyPolicy.SecretNameRanges.Contains(key);
 
     /// <summary>The keys that the user may neither see nor change.</summary>
     public async ValueTask<ConfidentialKeyRanges> GetHiddenKeysAsync(HttpContext context)
@@ -126,9 +140,26 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
             return $"The console accepts requests only from its own page. Scripts must send the header {CsrfHeaderName}, with any value. Behind a "
                 + "proxy, call UseForwardedHeaders so that the application sees the browser's address.";
         }
-        return !isWrite || await MayWriteAsync(context).ConfigureAwait(false) ? null
+        // Reads evaluate the policy here too, so that the request has the same user from now on.
+        return await MayWriteAsync(context).ConfigureAwait(false) || !isWrite ? null
             : options.WritePolicy is { } policy ? $"Only users who satisfy the policy '{policy}' can make changes."
             : "This console is read-only. To allow changes, set WritePolicy or AllowsWrites.";
+    }
+
+    // The steps of ASP.NET Core's authorization middleware. The first replaces the request's user with the user of the policy's schemes.
+    private static async Task<bool> SatisfiesPolicyAsync(HttpContext context, string policyName)
+    {
+        IAuthorizationPolicyProvider policies = context.RequestServices.GetRequiredService<IAuthorizationPolicyProvider>();
+        AuthorizationPolicy policy = await policies.GetPolicyAsync(policyName).ConfigureAwait(false)
+            ?? throw new InvalidOperationException($"The console's WritePolicy '{policyName}' does not exist. Add it in AddAuthorization.");
+        IPolicyEvaluator evaluator = context.RequestServices.GetRequiredService<IPolicyEvaluator>();
+        ClaimsPrincipal reader = context.User;
+        AuthenticateResult authentication = await evaluator.AuthenticateAsync(policy, context).ConfigureAwait(false);
+        bool isSatisfied = (await evaluator.AuthorizeAsync(policy, authentication, context, context).ConfigureAwait(false)).Succeeded;
+        // The audit trail names the user whose permission was used.
+        if (!isSatisfied)
+            context.User = reader;
+        return isSatisfied;
     }
 
     private static BadHttpRequestException ConfidentialKeyError(string message) => new(
@@ -142,9 +173,8 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
         string? fetchSite = request.Headers["Sec-Fetch-Site"];
         if (fetchSite == "same-origin")
             return true;
-        string? origin = request.Headers.Origin;
-        if (origin is not null)
-            return fetchSite is null && Uri.TryCreate(origin, UriKind.Absolute, out Uri? originUri) && originUri.Authority == request.Host.Value;
+        if (request.Headers.Origin.Count > 0)
+            return fetchSite is null && HostNameChecker.IsFromOwnOrigin(request);
         return fetchSite is null or "none" && (!isWrite || request.Headers.ContainsKey(CsrfHeaderName));
     }
 

@@ -1,17 +1,21 @@
 namespace RaftKv.WebConsole;
 
-/// <summary>The confidential keys that the console hides from unauthorized users.</summary>
+/// <summary>The confidential keys and live settings that the console hides from unauthorized users.</summary>
 /// <param name="store">The store.</param>
 /// <param name="confidentialPrefixes">The prefixes that this application has marked.</param>
-internal sealed class HiddenKeyPolicy(KeyValueStore store, IReadOnlyList<string> confidentialPrefixes)
+/// <param name="settingsPrefixes">The prefixes of this application's live settings.</param>
+internal sealed class HiddenKeyPolicy(KeyValueStore store, IReadOnlyList<string> confidentialPrefixes, IReadOnlyList<string> settingsPrefixes)
 {
     // The default prefix of the data protection keys. It is always hidden, because another application of the cluster may use it.
     private const string DataProtectionPrefix = "data-protection/";
 
-    public ConfidentialKeyRanges HiddenRanges { get; } = new([.. confidentialPrefixes, DataProtectionPrefix]);
+    public ConfidentialKeyRanges HiddenRanges { get; } = new([.. confidentialPrefixes, .. settingsPrefixes, DataProtectionPrefix]);
 
-    /// <summary>Whether a backup may contain confidential keys.</summary>
+    /// <summary>The hidden keys whose names are secret too. A finding may name any other setting, as the health check does.</summary>
+    public ConfidentialKeyRanges SecretNameRanges { get; } = new([.. confidentialPrefixes, DataProtectionPrefix]);
+
+    /// <summary>Whether a backup may contain hidden keys.</summary>
     public async ValueTask<bool> BackupMayContainHiddenKeysAsync(CancellationToken cancellationToken) =>
-        confidentialPrefixes.Count > 0
+        confidentialPrefixes.Count + settingsPrefixes.Count > 0
             || await store.CountAsync(KeyRange.Prefix(DataProtectionPrefix), null, cancellationToken).ConfigureAwait(false) > 0;
 }

@@ -1,5 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using Microsoft.AspNetCore.Authorization;
+using Microsoft.AspNetCore.Authorization.Policy;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
@@ -7,6 +7,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Hosting;
 using RaftKv.Hosting.Jobs;
+using RaftKv.Hosting.Settings;
 using RaftKv.Hosting.Work;
 using RaftKv.WebConsole.Endpoints;
 using RaftKv.WebConsole.Members;
@@ -21,11 +22,11 @@ public static class WebConsoleExtensions
     /// <param name="pattern">The path of the console, such as <c>/raftkv</c>.</param>
     /// <param name="configure">Configures <see cref="WebConsoleOptions"/>. Default null, for a read-only console.</param>
     /// <returns>
-    /// A builder for all endpoints of the console. Unless you call <c>RequireAuthorization</c> on it, anyone who reaches the console can read all
-    /// keys that are not confidential, and a warning is logged outside Development.
+    /// A builder for all endpoints of the console. The console serves nobody until you call <c>RequireAuthorization</c> or <c>AllowAnonymous</c> on
+    /// it. In the Development environment, callers on the same machine need neither.
     /// </returns>
     /// <exception cref="InvalidOperationException">
-    /// The store is not registered, or a write policy is set but authorization is not registered.
+    /// The store is not registered, the write policy is blank, or a write policy is set but authorization is not registered.
     /// </exception>
     public static IEndpointConventionBuilder MapRaftKvConsole(
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern, Action<WebConsoleOptions>? configure = null)
@@ -38,11 +39,7 @@ public static class WebConsoleExtensions
         KeyValueStore store = services.GetKeyedService<KeyValueStore>(options.StoreKey) ?? throw new InvalidOperationException(
             $"The console at '{pattern}' has no store: call builder.AddRaftKv({(options.StoreKey is { } key ? $"\"{key}\"" : "")}) before the "
             + "application is built.");
-        if (options.WritePolicy is not null && services.GetService<IAuthorizationService>() is null)
-        {
-            throw new InvalidOperationException(
-                $"The console at '{pattern}' has a WritePolicy, but authorization is not registered: call builder.Services.AddAuthorization().");
-        }
+        ValidateWritePolicy(options.WritePolicy, services, pattern);
 
         TimeProvider time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         IHostApplicationLifetime lifetime = services.GetRequiredService<IHostApplicationLifetime>();
@@ -54,18 +51,15 @@ public static class WebConsoleExtensions
         string[] confidentialPrefixes =
             [.. services.GetServices<ConfidentialPrefix>().Where(registration => registration.StoreKey == options.StoreKey).Select(
                 static registration => registration.Prefix)];
+        string[] settingsPrefixes =
+            [.. services.GetServices<LiveSettingsPrefix>().Where(registration => registration.StoreKey == options.StoreKey).Select(
+                static registration => registration.Prefix)];
         ConsoleAuditRecorder auditRecorder = new(store.CreateAuditTrail(services.GetService<ILoggerFactory>()));
-        ConsoleRequestGuard guard = new(options, new HiddenKeyPolicy(store, confidentialPrefixes), auditRecorder)
+        ConsoleRequestGuard guard = new(options, new HiddenKeyPolicy(store, confidentialPrefixes, settingsPrefixes), auditRecorder)
         {
             WorkPrefix = WorkPrefix.Of(services, options.StoreKey),
         };
-        consoleRoutes.WithMetadata(guard);
-        lifetime.ApplicationStarted.Register(() =>
-        {
-            string allowedActions = options is { AllowsWrites: true, WritePolicy: null } ? "read and change" : "read";
-            if (EndpointAuthorizationInspector.HasUnprotectedEndpoint(services, guard))
-                ConsoleLog.Open(new GuardedLogger<WebConsoleOptions>(services), allowedActions, pattern);
-        });
+        RequireAccessChoice(consoleRoutes, guard, services, pattern);
         StaticFileEndpoints.Map(consoleRoutes);
         JobAndQueueAdminHandler adminHandler = new(store, time, guard.WorkPrefix);
         new StatusEndpoint(
@@ -79,5 +73,36 @@ public static class WebConsoleExtensions
         new JobAndQueueControlEndpoints(adminHandler, guard).Map(consoleRoutes);
         new OperatorEndpoints(store, guard, time).Map(consoleRoutes);
         return consoleRoutes;
+    }
+
+    private static void ValidateWritePolicy(string? policyName, IServiceProvider services, string pattern)
+    {
+        if (policyName is null)
+            return;
+        if (string.IsNullOrWhiteSpace(policyName))
+        {
+            throw new InvalidOperationException(
+                $"The console at '{pattern}' has a blank WritePolicy: set it to the name of a policy, or to null for a read-only console.");
+        }
+        if (!services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(IPolicyEvaluator)))
+        {
+            throw new InvalidOperationException(
+                $"The console at '{pattern}' has a WritePolicy, but authorization is not registered: call builder.Services.AddAuthorization().");
+        }
+    }
+
+    private static void RequireAccessChoice(IEndpointConventionBuilder routes, ConsoleRequestGuard guard, IServiceProvider services, string pattern)
+    {
+        bool isDevelopment = services.GetService<IHostEnvironment>()?.IsDevelopment() == true;
+        ConsoleAdmissionPolicy admission = new(isDevelopment, new HostNameChecker(services));
+        routes.WithMetadata(admission).Finally(endpoint => endpoint.RequestDelegate = guard.WrapWithAdmission(endpoint.RequestDelegate!, admission));
+        if (isDevelopment)
+            return;
+        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(() =>
+        {
+            if (services.GetRequiredService<EndpointDataSource>().Endpoints.FirstOrDefault(endpoint => endpoint.Metadata.Contains(admission))
+                is { } consoleEndpoint && admission.FindMissingChoice(consoleEndpoint) is { } remedy)
+                ConsoleLog.Closed(new GuardedLogger<WebConsoleOptions>(services), pattern, remedy);
+        });
     }
 }

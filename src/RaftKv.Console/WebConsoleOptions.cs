@@ -10,12 +10,13 @@ public sealed class WebConsoleOptions
     /// <value>Default false, for a read-only console.</value>
     public bool AllowsWrites { get; set; }
 
-    /// <summary>The authorization policy that a user must satisfy to make changes and download backups.</summary>
+    /// <summary>The authorization policy that a user must satisfy to make changes and download backups, with its schemes.</summary>
     /// <value>Default null. If it is set, <see cref="AllowsWrites"/> is ignored.</value>
     public string? WritePolicy { get; set; }
 
     /// <summary>
-    /// Whether everyone who can open the console may see keys under a <see cref="ConfidentialPrefix"/>, such as sessions and data protection keys.
+    /// Whether everyone who can open the console may see live settings, and keys under a <see cref="ConfidentialPrefix"/>, such as sessions and data
+    /// protection keys.
     /// </summary>
     /// <value>
     /// Default false. The keys are then visible only to users who satisfy <see cref="WritePolicy"/>, or, with <see cref="AllowsWrites"/>, to users

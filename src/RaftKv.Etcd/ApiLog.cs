@@ -18,16 +18,13 @@ internal static partial class ApiLog
     [LoggerMessage(108, LogLevel.Warning, "Clients have over {most} connections, so idle or new ones are closed; raise the limit of open files")]
     public static partial void ConnectionsLimited(ILogger logger, int most);
 
-    [LoggerMessage(109, LogLevel.Warning, "Any client that reaches the etcd API can read and change the store. {remedy}")]
-    public static partial void Open(ILogger logger, string remedy);
+    [LoggerMessage(109, LogLevel.Warning, "Any client that reaches the etcd API can read and change the store. Add users and run "
+        + "'etcdctl auth enable', or require client certificates")]
+    public static partial void Open(ILogger logger);
 
     [LoggerMessage(118, LogLevel.Warning, "The etcd API is not served at {address}, because that address is in use. The application continues, "
         + "because its store is InMemory. Give a test that connects to the API a port of its own")]
     public static partial void PortSkipped(ILogger logger, EndPoint address);
-
-    [LoggerMessage(119, LogLevel.Warning, "The etcd API's ports use the application's Kestrel limits, because this build of Kestrel does not allow "
-        + "separate ones. Raise Limits.Http2.MaxStreamsPerConnection if clients open many streams")]
-    public static partial void LimitsKept(ILogger logger);
 
     // These texts match etcd's log exactly, because tools search for them. The details are therefore only in the structured fields.
 #pragma warning disable SYSLIB1015

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics;
 using System.Net;
 using Grpc.AspNetCore.Server.Model;
@@ -6,10 +5,8 @@ using Grpc.Health.V1;
 using Grpc.Reflection;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -51,9 +48,7 @@ public static class EtcdApiExtensions
         services.TryAddSingleton(typeof(GuardedLogger<>));
         services.AddSingleton<ConnectionLimit>().AddSingleton<SharedPortListenerFactory>();
         services.AddSingleton<IConnectionListenerFactory>(static provider => provider.GetRequiredService<SharedPortListenerFactory>());
-        ApplicationUrlIsolationPolicy isolationPolicy = new();
-        services.AddSingleton(isolationPolicy).AddSingleton<IStartupFilter>(isolationPolicy).AddSingleton<MatcherPolicy>(isolationPolicy)
-            .AddSingleton<ApiLimits>();
+        services.AddSingleton(static provider => new BrowserRequestPolicy(provider.GetRequiredService<IOptions<EtcdApiOptions>>().Value, provider));
         services.AddSingleton<CallGate>().AddSingleton<RpcMethodRegistry>().AddSingleton<EtcdMemberRegistry>().AddSingleton<ResponseHeaderFactory>();
         services.AddSingleton<IServiceMethodProvider<RpcMethodRegistry>>(static provider => provider.GetRequiredService<RpcMethodRegistry>());
         services.AddSingleton<LongLivedStreamRunner>().AddSingleton<HealthEndpoints>().AddSingleton<JsonGateway>();
@@ -84,8 +79,9 @@ public static class EtcdApiExtensions
     /// <param name="address">The port or Unix socket to listen on. Call the method again to add another.</param>
     /// <param name="tls">The certificates. Default null, for no TLS.</param>
     /// <remarks>
-    /// Do not call <see cref="MapEtcdApi"/>. The application's server, endpoints and middleware are not affected, and do not apply to the API. Its
-    /// gRPC interceptors, its authentication and its fallback authorization policy do apply.
+    /// An address other than loopback or a Unix socket denies anonymous calls; see <see cref="EtcdApiOptions.AllowsAnonymousClients"/>. The
+    /// application's server, endpoints and middleware are not affected, and do not apply to the API. Its gRPC interceptors, its authentication and
+    /// its fallback authorization policy do apply.
     /// </remarks>
     public static IServiceCollection AddEtcdServer(this IServiceCollection services, EndPoint address, EtcdTls? tls = null)
     {
@@ -97,16 +93,6 @@ public static class EtcdApiExtensions
         services.TryAddSingleton(static _ => new DiagnosticListener("Microsoft.AspNetCore"));
         return services.AddSingleton(new ApiListenAddress(address, tls)).AddHostedService(
             static provider => new DedicatedEtcdApiServer(provider, MapApiEndpoints));
-    }
-
-    /// <summary>Maps the API: gRPC, JSON under <c>/v3/</c>, and the health, readiness and version endpoints.</summary>
-    public static IEndpointRouteBuilder MapEtcdApi(this IEndpointRouteBuilder endpoints)
-    {
-        ArgumentNullException.ThrowIfNull(endpoints);
-        if (endpoints.ServiceProvider.GetService<ApiListenAddress>() is not null)
-            throw new InvalidOperationException("AddEtcdServer already serves the etcd API. Remove the call to MapEtcdApi.");
-        MapApiEndpoints(endpoints);
-        return endpoints;
     }
 
     /// <summary>Waits until a started application serves API calls. See <see cref="EtcdApiOptions.WaitsForCluster"/>.</summary>
@@ -125,8 +111,8 @@ public static class EtcdApiExtensions
     }
 
     /// <summary>
-    /// Restricts a path of the application to API users with the role <c>root</c>, once authentication is enabled (<c>auth enable</c>). Browsers
-    /// prompt for the user name and password.
+    /// Restricts a path of the application to API users with the role <c>root</c>. Browsers prompt for the user name and password. Until
+    /// <c>auth enable</c>, it admits nobody, unless <see cref="EtcdApiOptions.AllowsAnonymousClients"/> is set.
     /// </summary>
     /// <param name="app">The application. Call this method before you map the endpoints to protect.</param>
     /// <param name="path">The path to protect.</param>
@@ -147,53 +133,18 @@ public static class EtcdApiExtensions
         });
     }
 
-    /// <summary>Listens for gRPC and HTTP/1.1 on one port without TLS, as etcd's clients expect.</summary>
-    /// <remarks>
-    /// On this port, it lifts the Kestrel limits that would block or disconnect etcd's clients: streams per connection, idle time, body size and data
-    /// rates. The application's own endpoints (<c>--urls</c>) keep their limits, and do not serve the API. If an earlier call to
-    /// <see cref="KestrelServerOptions.ConfigureEndpointDefaults"/> enables HTTPS, this port uses TLS too. This relies on private members of Kestrel,
-    /// so prefer <see cref="AddEtcdServer"/>.
-    /// </remarks>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static void ListenEtcd(this KestrelServerOptions kestrel, EndPoint address)
-    {
-        ArgumentNullException.ThrowIfNull(kestrel);
-        CreateSharedServerPortBinder(kestrel).Listen(address, tls: null);
-    }
-
-    /// <summary>Listens for gRPC and HTTP/1.1 on one port with TLS.</summary>
-    /// <inheritdoc cref="ListenEtcd(KestrelServerOptions, EndPoint)"/>
-    /// <param name="kestrel">The server.</param>
-    /// <param name="address">Where to listen.</param>
-    /// <param name="tls">The certificates.</param>
-    /// <exception cref="IOException">A file cannot be read.</exception>
-    /// <exception cref="System.Security.Cryptography.CryptographicException">The certificate and the key do not match.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static void ListenEtcd(this KestrelServerOptions kestrel, IPEndPoint address, EtcdTls tls) => kestrel.ListenEtcd((EndPoint)address, tls);
-
-    /// <summary>Listens with TLS on a port or a Unix socket. You can also listen on the same address without TLS.</summary>
-    /// <inheritdoc cref="ListenEtcd(KestrelServerOptions, IPEndPoint, EtcdTls)"/>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static void ListenEtcd(this KestrelServerOptions kestrel, EndPoint address, EtcdTls tls)
-    {
-        ArgumentNullException.ThrowIfNull(kestrel);
-        ArgumentNullException.ThrowIfNull(tls);
-        CreateSharedServerPortBinder(kestrel).Listen(address, tls);
-    }
-
-    private static void MapApiEndpoints(IEndpointRouteBuilder endpoints)
+    /// <summary>Maps gRPC, JSON, the probes and the metrics, on a server that has only the API's ports.</summary>
+    internal static void MapApiEndpoints(IEndpointRouteBuilder endpoints)
     {
         IServiceProvider services = endpoints.ServiceProvider;
         RegisterMethods(services.GetRequiredService<RpcMethodRegistry>(), services);
-        RouteGroupBuilder apiRoutes = endpoints.MapGroup("").WithMetadata(services.GetRequiredService<ApplicationUrlIsolationPolicy>());
-        GrpcServiceEndpointConventionBuilder grpcMethods =
-            apiRoutes.MapGrpcService<RpcMethodRegistry>().WithMetadata(services.GetRequiredService<UnprotectedApiWarningService>());
+        GrpcServiceEndpointConventionBuilder grpcMethods = endpoints.MapGrpcService<RpcMethodRegistry>();
         grpcMethods.Add(GrpcDeadline.UseEtcdDeadlineText);
         grpcMethods.Add(services.GetRequiredService<RequestMemoryLimiter>().AddToEndpoint);
-        services.GetRequiredService<HealthEndpoints>().Map(apiRoutes);
-        services.GetRequiredService<EtcdMetrics>().Map(apiRoutes);
+        services.GetRequiredService<HealthEndpoints>().Map(endpoints);
+        services.GetRequiredService<EtcdMetrics>().Map(endpoints);
         if (services.GetRequiredService<IOptions<EtcdApiOptions>>().Value.ServesJson)
-            services.GetRequiredService<JsonGateway>().Map(apiRoutes);
+            services.GetRequiredService<JsonGateway>().Map(endpoints);
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(
             services.GetRequiredService<MemberStartupService>().CancelCallsAwaitingStartup);
     }
@@ -213,20 +164,5 @@ public static class EtcdApiExtensions
             new[] { RpcReflection.Descriptor, LockReflection.Descriptor, ElectionReflection.Descriptor, HealthReflection.Descriptor }
                 .SelectMany(file => file.Services)));
         ApiRouteRegistrar.AddHealthAndReflectionRoutes(registry, services.GetRequiredService<HealthService>(), reflection);
-    }
-
-    // Sharing the application's server relies on private members of Kestrel. AddEtcdServer does not, so this remains only for backward compatibility.
-    private static ApiPortBinder CreateSharedServerPortBinder(KestrelServerOptions kestrel)
-    {
-        IServiceProvider services = kestrel.ApplicationServices;
-        // A TLS port can be used without AddEtcdApi, so the service may be missing.
-        ApiLimits limits = services.GetService<ApiLimits>() ?? new ApiLimits(null, new GuardedLogger<ApiLimits>(services));
-        limits.CaptureInitialLimits(kestrel.Limits);
-        services.GetService<ApplicationUrlIsolationPolicy>()?.RegisterServer(kestrel, limits);
-        return new ApiPortBinder(kestrel, services)
-        {
-            HasTlsFromEndpointDefaults = KestrelTlsDetector.IsTlsEnabled,
-            RelaxLimitsMiddleware = limits.RelaxPortLimits,
-        };
     }
 }

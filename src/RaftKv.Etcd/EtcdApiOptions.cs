@@ -67,8 +67,15 @@ public sealed class EtcdApiOptions
     /// </value>
     public bool ServesConfidentialKeys { get; set; }
 
-    /// <summary>The CORS origins that may read responses of the JSON gateway, such as <c>https://admin.example.com</c>.</summary>
-    /// <value>Default empty, which allows all origins, as etcd does.</value>
+    /// <summary>Whether every client that reaches the API may read and change the store until <c>auth enable</c>.</summary>
+    /// <value>
+    /// Default false: an address other than loopback or a Unix socket serves only probes and metrics, unless the client has a certificate or the
+    /// application's authorization. Set it only if something else, such as a service mesh, keeps other clients away.
+    /// </value>
+    public bool AllowsAnonymousClients { get; set; }
+
+    /// <summary>The origins whose web pages may call the JSON gateway and read the probes, such as <c>https://admin.example.com</c>.</summary>
+    /// <value>Default empty, which refuses the pages of all other sites. The entry <c>*</c> allows all origins.</value>
     public IList<string> AllowedOrigins { get; } = [];
 
     /// <summary>The bcrypt cost for hashing passwords. Each increment doubles the work.</summary>

@@ -85,7 +85,7 @@ public static class IntegrationExtensions
         StoreConfigurationProvider configurationProvider = new();
         configuration.Add(configurationProvider);
         SettingsCatchUpTracker catchUpTracker = new(builder.Key, prefix);
-        builder.Services.AddSingleton(catchUpTracker);
+        builder.Services.AddSingleton(catchUpTracker).AddSingleton(new LiveSettingsPrefix(prefix, builder.Key));
         // The service key tells the reporters of several prefixes apart.
         builder.Services.AddKeyedSingleton(
             configurationProvider, (provider, _) => new SettingsProblemReporter(builder.Key, new GuardedLogger<KeyValueStore>(provider)));

@@ -57,7 +57,7 @@ internal sealed class ConsoleHost : IAsyncDisposable
                 context.User = new ClaimsPrincipal(new ClaimsIdentity([new("operator", "yes"), new(ClaimTypes.Name, $"{name}")], "test"));
             return next(context);
         });
-        app.MapRaftKvConsole("/raftkv", configure);
+        app.MapRaftKvConsole("/raftkv", configure).AllowAnonymous();
         await app.StartAsync(TestContext.Current.CancellationToken);
         ConsoleHost host = new(folder, app);
         await host.Store.WaitForLeaderAsync(TestContext.Current.CancellationToken);

@@ -17,7 +17,7 @@ public sealed partial class OrdersTests
     {
         const int OrdersPerRound = 10;
         using TemporaryFolder folder = new();
-        int[] ports = [.. FreePorts.Pick(7).Select(free => free.Port)];
+        int[] ports = [.. FreePorts.Pick(10).Select(free => free.Port)];
         using HttpClient client = new();
         using ShopProcess shop = ShopProcess.Start($"--Ports={string.Join(',', ports)}", $"--Data={folder.Path}");
         int frontEnd = ports[0];
@@ -49,7 +49,7 @@ public sealed partial class OrdersTests
         Assert.Equal(
             Enumerable.Range(1, sold), books["invoices"]!.AsArray().Select(invoice => (int)invoice!["number"]!).Order());
         Assert.Equal(10_000 - sold, (int)books["stock"]!.AsArray().Single(stock => (string?)stock!["item"] == "tea")!["count"]!);
-        await RequireShippedAndReportedAsync(doors[0], sold);
+        await RequireShippedAndReportedAsync(ports[7], sold);
     }
 
     private static async Task RequireShippedAndReportedAsync(int port, int sold)

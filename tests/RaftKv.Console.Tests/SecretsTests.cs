@@ -8,7 +8,6 @@ using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Client;
 using RaftKv.Etcd;
@@ -19,12 +18,10 @@ using RaftKv.Transactions;
 
 namespace RaftKv.WebConsole.Tests;
 
-/// <summary>An application with sessions and keys of data protection in its store, and with a console and the etcd API on its port.</summary>
+/// <summary>An application with sessions and keys of data protection in its store, and with a console and the etcd API.</summary>
 public sealed class SecretsTests : IAsyncDisposable
 {
     private const string Session = "cache/s3cret-id";
-    private const string ConsoleWarning = "through the console";
-    private const string ApiWarning = "reaches the etcd API";
 
     private readonly TemporaryFolder _folder = new();
     private readonly LineLogger _log = new();
@@ -37,7 +34,7 @@ public sealed class SecretsTests : IAsyncDisposable
     [Fact]
     public async Task No_console_route_reveals_confidential_keys_to_an_anonymous_visitor()
     {
-        await StartAsync(static app => app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = true));
+        await StartAsync(static app => app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = true).AllowAnonymous());
         string master = (await Store.RangeAsync(KeyRange.Prefix("ring/"))).Items[0].KeyText;
 
         foreach (string path in (string[])["keys", "keys?prefix=cache/", "keys?prefix=ring", "keys?find=-", "keys?after=cache/", "leases"])
@@ -69,9 +66,10 @@ public sealed class SecretsTests : IAsyncDisposable
     {
         await StartAsync(app => _ = how switch
         {
-            "policy" => app.MapRaftKvConsole("/raftkv", static console => console.WritePolicy = "Operators"),
+            "policy" => app.MapRaftKvConsole("/raftkv", static console => console.WritePolicy = "Operators").AllowAnonymous(),
             "authorized" => app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = true).RequireAuthorization(),
-            "everybody" => app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = console.ShowsConfidentialKeys = true),
+            "everybody" => app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = console.ShowsConfidentialKeys = true)
+                .AllowAnonymous(),
             _ => app.MapRaftKvConsole("/raftkv").RequireAuthorization(),
         });
         if (how == "policy")
@@ -86,7 +84,7 @@ public sealed class SecretsTests : IAsyncDisposable
     [Fact]
     public async Task No_etcd_API_call_reveals_confidential_keys_to_an_unauthenticated_client()
     {
-        await StartAsync(static app => app.MapEtcdApi());
+        await StartAsync(static _ => { });
         await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = $"{_address}", RequestTimeout = TimeSpan.FromMinutes(1) });
         long lease = (await Store.GetAsync(Session))!.Lease;
         Transaction guess = Transaction.When(Compare.Value(Session).Equal("s3cret"));
@@ -116,7 +114,7 @@ public sealed class SecretsTests : IAsyncDisposable
         ];
         foreach ((string call, object request) in calls)
         {
-            using HttpResponseMessage response = await _browser.PostAsJsonAsync($"v3/{call}", request);
+            using HttpResponseMessage response = await _browser.PostAsJsonAsync($"http://{_address}/v3/{call}", request);
             Assert.Contains("confidential keys", await response.Content.ReadAsStringAsync(), StringComparison.Ordinal);
         }
 
@@ -126,40 +124,14 @@ public sealed class SecretsTests : IAsyncDisposable
         await (await client.Locks.AcquireAsync("job")).DisposeAsync();
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false, Traits = ["Category", "Long"])]
-    public async Task The_etcd_API_serves_confidential_keys_if_enabled_or_if_the_client_is_authorized(bool isNotified)
+    [Fact]
+    public async Task The_etcd_API_serves_confidential_keys_if_enabled()
     {
-        await StartAsync(app => (isNotified ? app.MapGroup("") : app.MapGroup("").RequireAuthorization()).MapEtcdApi(), servesSecrets: isNotified);
-        if (!isNotified)
-            _browser.DefaultRequestHeaders.Add(ConsoleHost.OperatorHeader, "1");
+        await StartAsync(static _ => { }, servesSecrets: true);
 
         object request = new { key = Encoding.UTF8.GetBytes(Session) };
 
-        Assert.Equal(HttpStatusCode.OK, await StatusAsync(_browser.PostAsJsonAsync("v3/kv/range", request)));
-    }
-
-    [Fact]
-    public async Task An_unprotected_console_or_etcd_API_logs_a_warning_at_startup()
-    {
-        await StartAsync(static app => app.MapEtcdApi().MapRaftKvConsole("/raftkv"));
-
-        Assert.Single(_log.Lines, static line => line.Contains(ConsoleWarning, StringComparison.Ordinal));
-        await UntilEvaluatedAsync();
-        Assert.Single(_log.Lines, static line => line.Contains(ApiWarning, StringComparison.Ordinal));
-    }
-
-    [Theory]
-    [InlineData("Development", false)]
-    [InlineData("Production", true, Traits = ["Category", "Long"])]
-    public async Task No_warning_is_logged_in_development_or_behind_authorization(string environment, bool isGuarded)
-    {
-        await StartAsync(
-            app => (isGuarded ? app.MapGroup("").RequireAuthorization() : app.MapGroup("")).MapEtcdApi().MapRaftKvConsole("/raftkv"), environment);
-        await UntilEvaluatedAsync();
-
-        Assert.DoesNotContain(_log.Lines, static line => line.StartsWith("Anyone who reaches", StringComparison.Ordinal));
+        Assert.Equal(HttpStatusCode.OK, await StatusAsync(_browser.PostAsJsonAsync($"http://{_address}/v3/kv/range", request)));
     }
 
     public async ValueTask DisposeAsync()
@@ -185,15 +157,13 @@ public sealed class SecretsTests : IAsyncDisposable
         return response.StatusCode;
     }
 
-    private Task UntilEvaluatedAsync() => _app!.Services.GetServices<IHostedService>().OfType<BackgroundService>()
-        .Single(static service => service.GetType().Name == "UnprotectedApiWarningService").ExecuteTask!;
-
-    private async Task StartAsync(Action<WebApplication> map, string environment = "Production", bool servesSecrets = false)
+    private async Task StartAsync(Action<WebApplication> map, bool servesSecrets = false)
     {
         WebApplicationBuilder builder =
-            WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ContentRootPath = _folder.Path, EnvironmentName = environment });
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.ListenEtcd(_address));
-        builder.Services.AddSingleton<ILoggerFactory>(_log).AddRouting().AddEtcdApi(api => api.ServesConfidentialKeys = servesSecrets);
+            WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ContentRootPath = _folder.Path, EnvironmentName = "Production" });
+        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
+        builder.Services.AddSingleton<ILoggerFactory>(_log).AddRouting().AddEtcdApi(api => api.ServesConfidentialKeys = servesSecrets)
+            .AddEtcdServer(_address);
         builder.Services.AddAuthorization(static policies => policies.AddPolicy("Operators", static policy => policy.RequireClaim("operator")));
         builder.AddRaftKv(static options => (options.RequestTimeout, options.LogSegmentBytes) = (TimeSpan.FromMinutes(1), 65536))
             .AddDistributedCache();
@@ -208,7 +178,7 @@ public sealed class SecretsTests : IAsyncDisposable
         _app.UseAuthorization();
         map(_app);
         await _app.StartAsync(TestContext.Current.CancellationToken);
-        _browser.BaseAddress = new Uri($"http://{_address}");
+        _browser.BaseAddress = new Uri(_app.Urls.Single());
         _browser.DefaultRequestHeaders.Add("X-RaftKv-Console", "1");
 
         _app.Services.GetDataProtector("cookies").Protect("hello");

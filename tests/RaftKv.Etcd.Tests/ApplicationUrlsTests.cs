@@ -3,17 +3,13 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Etcdserverpb;
-using Grpc.AspNetCore.Server;
-using Grpc.Core;
 using Grpc.Net.Client;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
@@ -31,142 +27,20 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
         _store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = _folder.Path, RequestTimeout = Until.WaitLimit });
 
     [Theory]
-    [InlineData("127.0.0.1")]
-    [InlineData("localhost")]
-    public async Task The_application_URLs_serve_the_application_but_not_the_etcd_API(string host)
-    {
-        await using WebApplication app =
-            await StartAsync([$"--urls=http://{host}:{_own}"], static kestrel => kestrel.Limits.MaxRequestBodySize = 100);
-
-        Assert.Contains($"http://{host}:{_own}", app.Urls);
-        foreach ((int port, string path, int bytes, HttpStatusCode response) in (ValueTuple<int, string, int, HttpStatusCode>[])
-        [
-            (_own, "/own", 10, HttpStatusCode.OK), (_own, "/own", 200, HttpStatusCode.RequestEntityTooLarge), (_etcd, "/own", 200, HttpStatusCode.OK),
-            (_own, "/v3/kv/range", 0, HttpStatusCode.NotFound), (_etcd, "/v3/kv/range", 0, HttpStatusCode.OK),
-            (_own, "/metrics", 0, HttpStatusCode.NotFound),
-        ])
-        {
-            Assert.Equal((port, path, response), (port, path, await PostAsync(port, path, bytes)));
-        }
-    }
-
-    [Fact]
-    public async Task Grpc_calls_are_not_served_at_the_URLs_of_the_application()
-    {
-        await using WebApplication app = await StartAsync(
-            [$"--urls=http://127.0.0.1:{_own}"],
-            static kestrel => kestrel.ConfigureEndpointDefaults(listen => listen.Protocols = HttpProtocols.Http2));
-        using GrpcChannel own = GrpcChannel.ForAddress($"http://127.0.0.1:{_own}");
-        using GrpcChannel etcd = GrpcChannel.ForAddress($"http://127.0.0.1:{_etcd}");
-
-        await new Maintenance.MaintenanceClient(etcd).StatusAsync(new StatusRequest());
-        RpcException refused = await Assert.ThrowsAsync<RpcException>(async () => await new Maintenance.MaintenanceClient(own).StatusAsync(new()));
-        Assert.Equal(StatusCode.Unimplemented, refused.StatusCode);
-    }
-
-    [Fact]
-    public async Task An_HTTPS_URL_uses_the_certificate_of_the_application()
-    {
-        using CertificateFolder files = new();
-        await using WebApplication app = await StartAsync(
-            [$"--urls=https://127.0.0.1:{_own}", $"--Kestrel:Certificates:Default:Path={files["server.crt"]}",
-                $"--Kestrel:Certificates:Default:KeyPath={files["server.key"]}"], null);
-        Assert.Contains($"https://127.0.0.1:{_own}", app.Urls);
-    }
-
-    [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task HTTPS_endpoint_defaults_apply_to_the_API_only_if_it_is_added_after_them(bool isApiAddedLater)
+    public async Task Explicit_Kestrel_endpoints_do_not_serve_the_API(bool isInCode)
     {
-        using CertificateFolder files = new();
-        using X509Certificate2 certificate = files.Load("server");
-        Action<KestrelServerOptions> secure = kestrel => kestrel.ConfigureEndpointDefaults(listen => listen.UseHttps(certificate));
-        using SocketsHttpHandler handler = new() { UseProxy = false };
-        handler.SslOptions.RemoteCertificateValidationCallback = (_, shown, _, _) => shown?.GetCertHashString() == certificate.GetCertHashString();
+        WebApplicationBuilder builder = WithOwnServer();
+        if (isInCode)
+            builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, _own));
+        else
+            builder.Configuration["Kestrel:Endpoints:Own:Url"] = $"http://127.0.0.1:{_own}";
+        await using WebApplication app = builder.Build();
+        await app.StartAsync();
 
-        await using WebApplication app =
-            await StartAsync([$"--urls=https://127.0.0.1:{_own}"], isApiAddedLater ? secure : null, isApiAddedLater ? null : secure);
-
-        using HttpClient http = new(handler);
-        using HttpResponseMessage own = await http.PostAsync(new Uri($"https://127.0.0.1:{_own}/own"), null);
-        Assert.Equal(HttpStatusCode.OK, own.StatusCode);
-        using GrpcChannel etcd =
-            GrpcChannel.ForAddress($"{(isApiAddedLater ? "https" : "http")}://127.0.0.1:{_etcd}", new() { HttpClient = http });
-        Assert.NotEqual(0UL, (await new Maintenance.MaintenanceClient(etcd).StatusAsync(new StatusRequest())).Leader);
-    }
-
-    [Fact]
-    public async Task Two_TLS_settings_for_the_port_of_the_API_are_refused()
-    {
-        using CertificateFolder files = new();
-        using X509Certificate2 certificate = files.Load("server");
-        EtcdTls tls = new() { CertificateFile = files["server.crt"], KeyFile = files["server.key"] };
-
-        InvalidOperationException refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => StartAsync(
-            [], kestrel => kestrel.ConfigureEndpointDefaults(listen => listen.UseHttps(certificate)),
-            kestrel => kestrel.ListenEtcd(new IPEndPoint(IPAddress.Loopback, _own), tls)));
-
-        Assert.Contains("call ConfigureEndpointDefaults after ListenEtcd", refusal.Message, StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public async Task An_application_URL_on_the_API_port_serves_the_API()
-    {
-        await using WebApplication app = await StartAsync([$"--urls=http://127.0.0.1:{_etcd}"], null);
+        Assert.Equal(HttpStatusCode.NotFound, await PostAsync(_own, "/v3/kv/range", 0));
         Assert.Equal(HttpStatusCode.OK, await PostAsync(_etcd, "/v3/kv/range", 0));
-    }
-
-    [Long]
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Explicit_Kestrel_endpoints_take_precedence_over_the_urls_setting(bool isInCode)
-    {
-        string url = $"http://127.0.0.1:{_own}";
-        await using WebApplication app = await (isInCode
-            ? StartAsync([$"--urls={url}"], kestrel => kestrel.Listen(IPAddress.Loopback, _own))
-            : StartAsync([$"--urls={url}", $"--Kestrel:Endpoints:Own:Url={url}"], null));
-        Assert.Equal(HttpStatusCode.OK, await PostAsync(_own, "/v3/kv/range", 0));
-    }
-
-    [Long]
-    [Theory]
-    [InlineData("urls", true)]
-    [InlineData("urls", false)]
-    [InlineData("configuration", true)]
-    [InlineData("configuration", false)]
-    [InlineData("code", true)]
-    [InlineData("code", false)]
-    public async Task Kestrel_limits_apply_to_application_endpoints_but_not_to_the_API_port(string namedBy, bool limitsFirst)
-    {
-        string url = $"http://127.0.0.1:{_own}";
-        void Configure(KestrelServerOptions kestrel)
-        {
-            (kestrel.Limits.MaxRequestBodySize, kestrel.Limits.Http2.MaxStreamsPerConnection) = (100, 7);
-            if (namedBy == "code")
-                kestrel.Listen(IPAddress.Loopback, _own);
-        }
-        string[] arguments = namedBy switch { "urls" => [$"--urls={url}"], "code" => [], _ => [$"--Kestrel:Endpoints:Own:Url={url}"] };
-        await using WebApplication app = await StartAsync(arguments, limitsFirst ? Configure : null, limitsFirst ? null : Configure);
-
-        Assert.Equal(HttpStatusCode.RequestEntityTooLarge, await PostAsync(_own, "/own", 200));
-        Assert.Equal(HttpStatusCode.OK, await PostAsync(_etcd, "/v3/kv/range", 200));
-        Assert.Equal(int.MaxValue, await StreamsMaxAsync(_etcd));
-        KestrelServerLimits limits = app.Services.GetRequiredService<IOptions<KestrelServerOptions>>().Value.Limits;
-        KestrelServerLimits usual = new();
-        Assert.Equal((7, usual.Http2.InitialConnectionWindowSize), (limits.Http2.MaxStreamsPerConnection, limits.Http2.InitialConnectionWindowSize));
-        Assert.Equal(
-            (usual.KeepAliveTimeout, $"{usual.MinRequestBodyDataRate}", $"{usual.MinResponseDataRate}"),
-            (limits.KeepAliveTimeout, $"{limits.MinRequestBodyDataRate}", $"{limits.MinResponseDataRate}"));
-        Assert.Equal(4 << 20, app.Services.GetRequiredService<IOptions<GrpcServiceOptions>>().Value.MaxReceiveMessageSize);
-    }
-
-    [Fact]
-    public async Task Limits_set_after_adding_the_API_apply_if_it_has_the_only_port()
-    {
-        await using WebApplication app = await StartAsync([], null, static kestrel => kestrel.Limits.Http2.MaxStreamsPerConnection = 7);
-        Assert.Equal(7, await StreamsMaxAsync(_etcd));
     }
 
     [Long]
@@ -181,7 +55,6 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
         builder.WebHost.ConfigureKestrel(static kestrel => kestrel.Limits.MaxRequestBodySize = 100);
         await using WebApplication app = builder.Build();
         app.MapPost("/own", (HttpContext context) => context.Request.Body.CopyToAsync(Stream.Null));
-        Assert.Contains("Remove the call", Assert.Throws<InvalidOperationException>(app.MapEtcdApi).Message, StringComparison.Ordinal);
         await app.StartAsync();
         await app.WaitUntilEtcdApiServesAsync();
 
@@ -240,26 +113,6 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
         builder.Logging.ClearProviders();
         builder.Services.AddSingleton(_store).AddEtcdApi().AddEtcdServer(new IPEndPoint(IPAddress.Loopback, _etcd));
         return builder;
-    }
-
-    private async Task<WebApplication> StartAsync(
-        string[] arguments, Action<KestrelServerOptions>? before, Action<KestrelServerOptions>? after = null)
-    {
-        WebApplicationBuilder builder = WebApplication.CreateBuilder(arguments);
-        builder.Logging.ClearProviders();
-        builder.Services.AddSingleton(_store).AddEtcdApi();
-        builder.WebHost.ConfigureKestrel(kestrel =>
-        {
-            before?.Invoke(kestrel);
-            kestrel.ListenEtcd(new IPEndPoint(IPAddress.Loopback, _etcd));
-            after?.Invoke(kestrel);
-        });
-        WebApplication app = builder.Build();
-        app.MapPost("/own", (HttpContext context) => context.Request.Body.CopyToAsync(Stream.Null));
-        app.MapEtcdApi();
-        await app.StartAsync();
-        await app.WaitUntilEtcdApiServesAsync();
-        return app;
     }
 
     private async Task<HttpStatusCode> PostAsync(int port, string path, int bytes)

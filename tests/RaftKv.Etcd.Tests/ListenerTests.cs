@@ -25,7 +25,7 @@ public sealed class ListenerTests
         }
 
         Assert.Equal((HttpStatusCode.OK, "https://shop.example"), await QueryAsync(port, "orders", "https://shop.example"));
-        Assert.Equal((HttpStatusCode.OK, null), await QueryAsync(port, "orders", "https://other.example"));
+        Assert.Equal((HttpStatusCode.Forbidden, null), await QueryAsync(port, "orders", "https://other.example"));
         Assert.Equal((HttpStatusCode.MisdirectedRequest, null), await QueryAsync(port, "other", "https://shop.example"));
         Assert.Equal((HttpStatusCode.NotFound, null), await QueryAsync(server.Port, "orders", "https://shop.example"));
         Assert.Equal("OK\n", await Etcdctl.RunAsync(server, "put a b"));

@@ -92,16 +92,16 @@ public sealed class StartupProbeTests : IDisposable
         builder.Configuration["RaftKv:Restore:Folder"] = Backups;
         builder.AddRaftKv();
         builder.Services.AddHealthChecks().AddRaftKv();
-        builder.Services.AddEtcdApi(static api => api.WaitsForCluster = true);
+        IPEndPoint apiAddress = new(IPAddress.Loopback, TestServer.FreePort());
+        builder.Services.AddEtcdApi(static api => api.WaitsForCluster = true).AddEtcdServer(apiAddress);
         await using WebApplication app = builder.Build();
-        app.MapEtcdApi();
         foreach (string tag in (string[])["live", "ready"])
             app.MapHealthChecks($"/{tag}", new() { Predicate = check => check.Tags.Contains(tag) });
         await app.StartAsync();
 
         Assert.Equal(HttpStatusCode.OK, await StatusAsync($"{_metrics}/live"));
         Assert.Equal(HttpStatusCode.ServiceUnavailable, await StatusAsync($"{_metrics}/ready"));
-        await AssertLiveButNotReadyAsync(_metrics);
+        await AssertLiveButNotReadyAsync($"http://{apiAddress}");
         await app.StopAsync();
     }
 

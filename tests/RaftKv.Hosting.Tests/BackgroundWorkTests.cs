@@ -137,10 +137,10 @@ public sealed partial class BackgroundWorkTests : IAsyncDisposable
         IPEndPoint address = FreePorts.Pick(1)[0];
         WebApplicationBuilder builder = WebApplication.CreateBuilder();
         builder.Logging.ClearProviders();
-        builder.AddRaftKv(static options => (options.InMemory, options.RequestTimeout) = (true, Until.WaitLimit)).Services.AddEtcdApi();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
+        builder.AddRaftKv(static options => (options.InMemory, options.RequestTimeout) = (true, Until.WaitLimit))
+            .Services.AddEtcdApi().AddEtcdServer(address);
+        builder.WebHost.UseUrls("http://127.0.0.1:0");
         _server = builder.Build();
-        _server.MapEtcdApi();
         await _server.StartAsync();
         return $"{address}";
     }

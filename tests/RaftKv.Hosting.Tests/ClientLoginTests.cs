@@ -65,12 +65,11 @@ public sealed class ClientLoginTests
         TaskCompletionSource quorumReturned = new(TaskCreationOptions.RunContinuationsAsynchronously);
         await using KeyValueStore store = await TestHost.OpenStoreAsync();
         await store.PutAsync("key", "1");
-        await using EtcdPort port = await EtcdPort.OpenAsync(store, addMiddleware: server => server.Use(async (context, next) =>
+        await using EtcdPort port = await EtcdPort.OpenAsync(store, beforeRequest: async context =>
         {
             if (context.Request.Path == "/etcdserverpb.Auth/Authenticate" && loginArrived.TrySetResult())
                 await quorumReturned.Task.WaitAsync(context.RequestAborted);
-            await next(context);
-        }));
+        });
         await using RaftKvClient client = Connect(port, "secret");
         ReadOptions local = new() { Serializable = true };
 

@@ -22,10 +22,9 @@ public sealed class EtcdApiTests
         WebApplicationBuilder builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = folder.Path });
         builder.Logging.ClearProviders();
         builder.AddRaftKv(options => options.RequestTimeout = TimeSpan.FromMinutes(1));
-        builder.Services.AddEtcdApi();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
+        builder.Services.AddEtcdApi().AddEtcdServer(address);
+        builder.WebHost.UseUrls("http://127.0.0.1:0");
         await using WebApplication application = builder.Build();
-        application.MapEtcdApi();
         await application.StartAsync(TestContext.Current.CancellationToken);
 
         using HttpClient client = new();

@@ -18,11 +18,11 @@ public sealed class EtcdKeepaliveTests
     {
         Socket? socket = null;
         await using KeyValueStore store = await TestHost.OpenStoreAsync();
-        await using EtcdPort port = await EtcdPort.OpenAsync(store, addMiddleware: server => server.Use((http, next) =>
+        await using EtcdPort port = await EtcdPort.OpenAsync(store, beforeRequest: http =>
         {
             socket = http.Features.GetRequiredFeature<IConnectionSocketFeature>().Socket;
-            return next(http);
-        }));
+            return Task.CompletedTask;
+        });
         using HttpClient client = new()
         {
             DefaultRequestVersion = usesHttp2 ? HttpVersion.Version20 : HttpVersion.Version11,

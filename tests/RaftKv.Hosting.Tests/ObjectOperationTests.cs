@@ -91,8 +91,8 @@ public sealed class ObjectOperationTests
         });
         builder.AddRaftKv().AddObject<Bank, BankJson>("bank");
         WebApplication application = builder.Build();
-        application.MapRaftKvConsole("/open", static options => options.ShowsConfidentialKeys = true);
-        application.MapRaftKvConsole("/closed");
+        application.MapRaftKvConsole("/open", static options => options.ShowsConfidentialKeys = true).AllowAnonymous();
+        application.MapRaftKvConsole("/closed").AllowAnonymous();
         await application.StartAsync(Token);
         return application;
     }

@@ -99,10 +99,9 @@ public sealed class ObjectTests
         WebApplicationBuilder builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = folder.Path });
         builder.Logging.ClearProviders();
         builder.AddRaftKv(options => options.RequestTimeout = TimeSpan.FromMinutes(1)).AddObject<Bank, BankJson>("bank");
-        builder.Services.AddEtcdApi();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
+        builder.Services.AddEtcdApi().AddEtcdServer(address);
+        builder.WebHost.UseUrls("http://127.0.0.1:0");
         await using WebApplication application = builder.Build();
-        application.MapEtcdApi();
         await application.StartAsync(Token);
         await application.Services.GetRequiredService<ReplicatedObject<Bank>>().ExecuteAsync(new Note("secret"), Token);
         KeyValue stored = (await application.Services.GetRequiredService<KeyValueStore>().RangeAsync(KeyRange.All, null, Token)).Items[0];

@@ -30,11 +30,10 @@ public sealed class QuotaTests
         WebApplicationBuilder builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = folder.Path });
         builder.Logging.ClearProviders();
         builder.AddRaftKv(static options => (options.RequestTimeout, options.StoreBytesMax) = (TimeSpan.FromMinutes(1), 2 << 20));
-        builder.Services.AddEtcdApi();
+        builder.Services.AddEtcdApi().AddEtcdServer(address);
         builder.Services.AddHealthChecks().AddRaftKv();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
+        builder.WebHost.UseUrls("http://127.0.0.1:0");
         await using WebApplication application = builder.Build();
-        application.MapEtcdApi();
         await application.StartAsync();
         await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = $"{address}", RequestTimeout = TimeSpan.FromMinutes(1) });
         KeyValueStore store = application.Services.GetRequiredService<KeyValueStore>();

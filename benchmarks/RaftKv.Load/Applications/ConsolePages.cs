@@ -32,7 +32,7 @@ internal sealed class ConsolePages : IMeasurement
         builder.WebHost.UseUrls("http://127.0.0.1:0");
         builder.AddRaftKv(static options => options.RequestTimeout = TimeSpan.FromMinutes(1));
         await using WebApplication app = builder.Build();
-        app.MapRaftKvConsole("/raftkv");
+        app.MapRaftKvConsole("/raftkv").AllowAnonymous();
         await app.StartAsync();
         await FillAsync(app.Services.GetRequiredService<IKeyValueStore>());
         using HttpClient client = new() { BaseAddress = new Uri(app.Urls.Single() + "/raftkv/api/") };

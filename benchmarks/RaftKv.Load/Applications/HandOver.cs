@@ -23,7 +23,7 @@ internal sealed partial class HandOver : IDisposable
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(30);
 
     private readonly ConcurrentDictionary<int, int> _processes = [];
-    private readonly int[] _ports = Loopback.FreePorts(7);
+    private readonly int[] _ports = Loopback.FreePorts(10);
     private readonly HttpClient _client = new() { Timeout = TimeSpan.FromSeconds(5) };
     private readonly Process _shop;
     private readonly Dictionary<string, int> _invoices = [];
@@ -54,7 +54,7 @@ internal sealed partial class HandOver : IDisposable
     private async Task<IReadOnlyList<Figure>> MeasureAsync()
     {
         // The replicas serve whoever speaks etcd's API, beside their own pages.
-        await using RaftKvClient store = new(string.Join(',', _ports[1..4].Select(static port => $"127.0.0.1:{port}")));
+        await using RaftKvClient store = new(string.Join(',', _ports[7..].Select(static port => $"127.0.0.1:{port}")));
         using CancellationTokenSource over = new();
         using CancellationTokenSource watched = new();
         Task watching = WatchInvoicesAsync(store, watched.Token);

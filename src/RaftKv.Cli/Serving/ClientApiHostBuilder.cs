@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.HostFiltering;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
@@ -8,8 +9,10 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Cli.Settings;
 using RaftKv.Etcd;
 using RaftKv.Etcd.Calls;
+using RaftKv.Etcd.Http;
 using RaftKv.Etcd.Listening;
 using RaftKv.Etcd.Members;
+using RaftKv.Etcd.Users;
 using RaftKv.WebConsole;
 
 namespace RaftKv.Cli;
@@ -37,6 +40,7 @@ internal static class ClientApiHostBuilder
             settings.ConfigureApi(api, initialMembers);
             api.ConnectionsMax = FileDescriptorBudget.MaxClientConnections();
         });
+        builder.Services.Configure<HostFilteringOptions>(hosts => hosts.AllowedHosts = settings.ListedHosts);
         builder.Services.Configure<HostOptions>(static host => host.ShutdownTimeout = ShutdownTimeout);
         builder.Services.AddSingleton<IHostLifetime, NoOpHostLifetime>();
         builder.Services.Configure<SocketTransportOptions>(sockets =>
@@ -56,7 +60,9 @@ internal static class ClientApiHostBuilder
         GrpcFastPathMiddleware fastPath = app.Services.GetRequiredService<GrpcFastPathMiddleware>();
         app.Use(next => http => ClientPortBinder.ServesGrpc(http) ? fastPath.ServeAsync(http, next) : next(http)).UseRouting();
         portBinder.UseTrafficFilter(app);
-        app.MapEtcdApi();
+        app.Use(app.Services.GetRequiredService<BrowserRequestPolicy>().ServeCorsAsync);
+        app.Services.GetRequiredService<UnprotectedApiWarningService>().HasOpenPort = portBinder.HasOpenPort;
+        EtcdApiExtensions.MapApiEndpoints(app);
         if (settings.IsWebConsoleEnabled)
         {
             app.RequireEtcdRoot(WebConsolePath);

@@ -20,7 +20,12 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
 {
     private static readonly PathString[] MonitoringPaths = ["/metrics", "/health", "/livez", "/readyz"];
 
-    private readonly string[] _allowedHosts = settings.AllowedHosts;
+    // Empty if any host name is allowed.
+    private readonly string[] _allowedHosts = settings.ListedHosts.Contains("*") ? [] : settings.ListedHosts;
+
+    /// <summary>Whether a port serves the API to clients without a certificate.</summary>
+    public bool HasOpenPort => settings.ClientListenAddresses.Any(
+        address => address.TrafficKind != ClientListenAddress.MetricsTraffic && !(address.IsSecure && tls?.TrustedRootsFile is not null));
 
     public void Listen(KestrelServerOptions kestrel)
     {
@@ -83,16 +88,10 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
         foreach (ClientListenAddress listenAddress in listenAddresses)
         {
             listenAddress.RemoveStaleSocket();
-            // Applies to the endpoints that are added next. It tags each connection with its listener, which requests then see as a feature.
-            kestrel.ConfigureEndpointDefaults(options => options.Use(next => connection =>
-            {
-                connection.Features.Set(listenAddress);
-                return next(connection);
-            }));
             portBinder.Listen(
                 listenAddress.Address,
                 listenAddress.IsSecure ? tls ?? throw new UnreachableException("A TLS port was configured without certificates.") : null,
-                servesOnlyMetrics: listenAddress.TrafficKind == ClientListenAddress.MetricsTraffic);
+                feature: listenAddress);
         }
     }
 
@@ -100,8 +99,8 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
     {
         HttpRequest request = context.Request;
         bool isGrpc = context.GetEndpoint()?.Metadata.GetMetadata<Grpc.AspNetCore.Server.GrpcMethodMetadata>() is not null;
-        string trafficKind = context.Features.GetRequiredFeature<ClientListenAddress>().TrafficKind;
-        bool isServedOnThisPort = trafficKind switch
+        ClientListenAddress port = context.Features.GetRequiredFeature<ClientListenAddress>();
+        bool isServedOnThisPort = port.TrafficKind switch
         {
             ClientListenAddress.MetricsTraffic => MonitoringPaths.Any(request.Path.StartsWithSegments),
             ClientListenAddress.GrpcTraffic => isGrpc,
@@ -111,7 +110,7 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
         if (!isServedOnThisPort)
             return RefuseAsync(context, StatusCodes.Status404NotFound, "404 page not found\n");
         // Protects against DNS rebinding, where a web page's host name is made to resolve to this server.
-        bool mustCheckHostName = _allowedHosts.Length > 0 && !isGrpc && !request.IsHttps && trafficKind != ClientListenAddress.MetricsTraffic;
+        bool mustCheckHostName = _allowedHosts.Length > 0 && !isGrpc && !port.IsSecure && port.TrafficKind != ClientListenAddress.MetricsTraffic;
         return mustCheckHostName && !_allowedHosts.Contains(request.Host.Host.Trim('[', ']'), StringComparer.OrdinalIgnoreCase)
             ? RefuseAsync(context, StatusCodes.Status421MisdirectedRequest, "This host name is not in --host-whitelist; add it, or use TLS.\n")
             : next(context);

@@ -106,7 +106,9 @@ internal sealed class StartupProbeServer(ServerSettings settings, ClientPortBind
             });
         WebApplication server = builder.Build();
         portBinder.UseTrafficFilter(server);
-        server.Run(RespondAsync);
+        EtcdApiOptions api = new();
+        settings.ConfigureOrigins(api);
+        server.Use(new BrowserRequestPolicy(api, server.Services).ServeCorsAsync).Run(RespondAsync);
         return server;
     }
 }

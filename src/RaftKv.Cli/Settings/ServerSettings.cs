@@ -67,8 +67,8 @@ internal sealed class ServerSettings
 
     public TlsSettings Tls { get; }
 
-    /// <summary>The names by which HTTP without TLS may reach the server; empty for any.</summary>
-    public string[] AllowedHosts => _flags.GetAllowList("host-whitelist");
+    /// <summary>The names by which HTTP without TLS may reach the server. If there is none, or one is <c>*</c>, any name may.</summary>
+    public string[] ListedHosts => _flags.GetList("host-whitelist");
 
     /// <summary>The idle time before a client is pinged, and the timeout for its response. Null if pings are disabled.</summary>
     public (TimeSpan Interval, TimeSpan Timeout)? KeepAlive =>
@@ -222,9 +222,17 @@ internal sealed class ServerSettings
         api.PasswordCost = _flags.GetNumber("bcrypt-cost") is >= 4 and <= 31 and var cost ? (int)cost : api.PasswordCost;
         api.TokenTime = TimeSpan.FromSeconds(_flags.GetNumber("auth-token-ttl"));
         api.TakesUsersFromCertificates = _flags.GetBool("client-cert-auth");
-        foreach (string origin in _flags.GetAllowList("cors"))
-            api.AllowedOrigins.Add(origin);
+        // As in etcd, the server listens on loopback unless a flag names another address.
+        api.AllowsAnonymousClients = true;
+        ConfigureOrigins(api);
         api.Jwt = AuthTokenFlagParser.Parse(_flags.GetText("auth-token"));
+    }
+
+    /// <summary>Lists the origins whose pages may call the server.</summary>
+    public void ConfigureOrigins(EtcdApiOptions api)
+    {
+        foreach (string origin in _flags.GetList("cors"))
+            api.AllowedOrigins.Add(origin);
     }
 
     private static string ReadReportedEtcdVersion(FlagValues flags)

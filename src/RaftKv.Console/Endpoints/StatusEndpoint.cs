@@ -28,7 +28,7 @@ internal sealed class StatusEndpoint(
             context, ToDto(diagnosis, mayWrite), ConsoleJsonContext.Default.ClusterStatusResponse).ConfigureAwait(false);
 
         bool IsVisible(Finding finding) => finding.Subject is not { } subject || (finding.Check == CheckNames.Setting
-            ? !hiddenKeys.Contains(KeyRange.ToUtf8(subject))
+            ? hiddenKeys.IsEmpty || !guard.HasSecretName(KeyRange.ToUtf8(subject))
             : JobAndQueueAccessPolicy.IsVisible(finding.Check, subject, guard.WorkPrefix, hiddenKeys));
     }
 

@@ -150,10 +150,21 @@ internal sealed class CallGate(
             throw EtcdErrorStatus.DeadlineExceeded.ToException();
         if (ClientRequiresLeader(context) && store.Leader is null)
             throw EtcdErrorStatus.NoLeader.ToException();
+        if (!authorizer.IsAuthEnabled && AnonymousClientGuard.Denies(context))
+            return AdmitOnlyWithAuthenticationAsync(context);
         // The doctor's call does not wait, because operators need it most when no leader appears.
         return startup.MustCallsWaitForStartup && context.Method != FactsMethodPath
             ? startup.WaitUntilServingAsync(context.CancellationToken)
             : Task.CompletedTask;
+    }
+
+    private async Task AdmitOnlyWithAuthenticationAsync(ServerCallContext context)
+    {
+        // A member that lags may not know yet that authentication is enabled, and clients do not retry a denial.
+        await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+        if (!authorizer.IsAuthEnabled)
+            AnonymousClientGuard.RejectIfDenied(context);
+        await AdmitAsync(context).ConfigureAwait(false);
     }
 
     // Passing the deadline on allocates, so it is done only during a backlog. The write that begins a backlog is admitted next.

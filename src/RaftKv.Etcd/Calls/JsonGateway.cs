@@ -7,12 +7,14 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Gateway;
+using RaftKv.Etcd.Http;
 using RaftKv.Etcd.Memory;
 
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>Serves the API as JSON over HTTP: the same services, reached by paths below <c>/v3/</c>.</summary>
-internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimiter, IOptions<EtcdApiOptions> options, TimeProvider time)
+internal sealed class JsonGateway(
+    CallGate gate, RequestMemoryLimiter memoryLimiter, BrowserRequestPolicy browserPolicy, IOptions<EtcdApiOptions> options, TimeProvider time)
 {
     private const int MessageOverheadBytes = 512 * 1024;
 
@@ -98,26 +100,15 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
 
     private Task ServeAsync(HttpContext http)
     {
-        IHeaderDictionary responseHeaders = http.Response.Headers;
-        responseHeaders.AccessControlAllowHeaders = "accept, content-type, authorization";
-        responseHeaders.AccessControlAllowMethods = "POST, GET, OPTIONS, PUT, DELETE";
-        IList<string> allowedOrigins = options.Value.AllowedOrigins;
-        if (allowedOrigins.Count == 0)
-            responseHeaders.AccessControlAllowOrigin = "*";
-        else if (allowedOrigins.Contains(http.Request.Headers.Origin.ToString()))
-            responseHeaders.AccessControlAllowOrigin = http.Request.Headers.Origin;
+        if (browserPolicy.FindRefusal(http.Request) is { } refusal)
+            return GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.PermissionDenied, refusal));
         if (HttpMethods.IsOptions(http.Request.Method))
             return Task.CompletedTask;
         string path = (string?)http.Request.RouteValues["path"] ?? "";
         if (!_handlersByPath.TryGetValue(path, out Func<HttpContext, Task>? handler))
             return GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.NotFound, "Not Found"));
         if (http.WebSockets.IsWebSocketRequest)
-        {
-            // Browsers do not apply CORS to WebSockets, so the server must check the origin.
-            return http.Request.Headers.Origin.Count == 0 || responseHeaders.AccessControlAllowOrigin.Count > 0
-                ? GatewayWebSocketHandler.ServeAsync(http, handler)
-                : GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.PermissionDenied, "This origin is not allowed"));
-        }
+            return GatewayWebSocketHandler.ServeAsync(http, handler);
         return HttpMethods.IsPost(http.Request.Method) || NonPostRoutes.Contains((http.Request.Method, path))
             ? handler(http)
             : GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.Unimplemented, "Method Not Allowed"));

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using System.Net.WebSockets;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using RaftKv.Etcd.Users;
 
 namespace RaftKv.Etcd.Gateway;
 
@@ -28,7 +29,11 @@ internal static class GatewayWebSocketHandler
         using CancellationTokenRegistration abortRegistration = callEndedSource.Token.Register(() => abortSource.CancelAfter(CloseTimeout));
         using WebSocketLineStream responseStream = new(socket, abortSource.Token);
         Pipe requestPipe = new();
-        DefaultHttpContext callContext = new() { RequestServices = http.RequestServices };
+        DefaultHttpContext callContext = new() { RequestServices = http.RequestServices, User = http.User };
+        // The access checks must see the caller as they would on the upgrade request.
+        callContext.SetEndpoint(http.GetEndpoint());
+        callContext.Features.Set(http.Features.Get<ITlsConnectionFeature>());
+        callContext.Features.Set(http.Features.Get<AnonymousClientGuard>());
         callContext.Features.Set<IHttpRequestLifetimeFeature>(new WebSocketLifetimeFeature(http) { RequestAborted = callEndedSource.Token });
         callContext.Features.Set(http.Features.Get<IHttpConnectionFeature>());
         callContext.Features.Set<IHttpResponseFeature>(new WebSocketResponseFeature(http, responseStream));

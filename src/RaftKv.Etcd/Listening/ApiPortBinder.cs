@@ -7,7 +7,6 @@ using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Memory;
-using RaftKv.Etcd.Users;
 
 namespace RaftKv.Etcd.Listening;
 
@@ -16,26 +15,38 @@ namespace RaftKv.Etcd.Listening;
 /// <param name="services">The API's services.</param>
 internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvider services)
 {
-    /// <summary>On a server that is shared with an application, whether its endpoint defaults have enabled TLS.</summary>
-    public Func<ListenOptions, bool> HasTlsFromEndpointDefaults { get; init; } = static _ => false;
-
-    /// <summary>On a server that is shared with an application, the middleware that lifts its limits for one port.</summary>
-    public Func<ConnectionDelegate, ConnectionDelegate> RelaxLimitsMiddleware { get; init; } = static http => http;
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromHours(2);
 
     /// <summary>Whether the ports serve only probes. They then reject HTTP/2, so that gRPC clients use another member.</summary>
     public bool ServesOnlyProbes { get; init; }
 
-    /// <summary>Prepares a server that has no other ports. Its limits can simply be lifted for all of them.</summary>
+    /// <summary>Prepares a server that has no other ports. It lifts the limits of Kestrel that would block or disconnect etcd's clients.</summary>
     public static ApiPortBinder ForDedicatedServer(KestrelServerOptions kestrel, IServiceProvider services)
     {
-        ApiLimits.RelaxLimits(kestrel.Limits, services.GetRequiredService<RequestMemoryLimiter>());
+        KestrelServerLimits limits = kestrel.Limits;
+        limits.Http2.MaxStreamsPerConnection = int.MaxValue;
+        limits.KeepAliveTimeout = IdleTimeout;
+        limits.MaxRequestBodySize = null;
+        limits.MinRequestBodyDataRate = null;
+        limits.MinResponseDataRate = null;
+        services.GetRequiredService<RequestMemoryLimiter>().ApplyLimits(limits.Http2);
+        // A TCP proxy that ends or begins TLS passes the client's :scheme on. Request.IsHttps is then only the client's claim.
+        kestrel.AllowAlternateSchemes = true;
         return new ApiPortBinder(kestrel, services);
     }
 
-    public void Listen(EndPoint address, EtcdTls? tls, bool servesOnlyMetrics = false)
+    /// <summary>Adds a port.</summary>
+    /// <param name="address">Where to listen.</param>
+    /// <param name="tls">The certificates, or null for no TLS.</param>
+    /// <param name="feature">An object that the port's requests see as a feature, or null.</param>
+    public void Listen<TFeature>(EndPoint address, EtcdTls? tls, TFeature? feature) where TFeature : class
     {
-        if (!servesOnlyMetrics)
-            services.GetService<UnprotectedApiWarningService>()?.AddPort(requiresClientCertificate: tls?.TrustedRootsFile is not null);
+        // Applies to the endpoints that are added next.
+        kestrel.ConfigureEndpointDefaults(options => options.Use(next => connection =>
+        {
+            connection.Features.Set(feature);
+            return next(connection);
+        }));
         if (tls is null)
             ListenWithoutTls(address);
         else
@@ -45,45 +56,31 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
     private void ListenWithoutTls(EndPoint address)
     {
         SharedPortListenerFactory listenerFactory = services.GetRequiredService<SharedPortListenerFactory>();
-        kestrel.Listen(listenerFactory.AddEndPoint(address, ConnectionProtocol.Http1), listenOptions =>
-        {
-            // This endpoint also receives the TLS connections. If the application's endpoint defaults enable TLS, those connections negotiate
-            // HTTP/1.1 or HTTP/2.
-            bool isSecure = HasTlsFromEndpointDefaults(listenOptions);
-            listenOptions.Protocols = isSecure ? HttpProtocols.Http1AndHttp2 : HttpProtocols.Http1;
-            if (isSecure)
-                listenOptions.Use(AuthorityHeaderRewritingPipe.CreateMiddleware);
-            listenOptions.Use(RelaxLimitsMiddleware);
-        });
+        kestrel.Listen(
+            listenerFactory.AddEndPoint(address, ConnectionProtocol.Http1), static listenOptions => listenOptions.Protocols = HttpProtocols.Http1);
         kestrel.Listen(listenerFactory.AddEndPoint(address, ConnectionProtocol.Http2), listenOptions =>
         {
             listenOptions.Protocols = HttpProtocols.Http2;
             listenOptions.Use(next => connection => ServesOnlyProbes
                 ? Task.CompletedTask
                 : DelayUntilServingAsync(services.GetRequiredService<MemberStartupService>(), connection, next));
-            listenOptions.Use(AuthorityHeaderRewritingPipe.CreateMiddleware).Use(RelaxLimitsMiddleware);
+            listenOptions.Use(AuthorityHeaderRewritingPipe.CreateMiddleware);
         });
     }
 
     private void ListenWithTls(EndPoint address, EtcdTls tls)
     {
         ServerCertificateProvider certificateProvider =
-            new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, new GuardedLogger<EtcdTls>(services));
-        kestrel.Listen(services.GetService<SharedPortListenerFactory>()?.AddEndPoint(address, ConnectionProtocol.Tls) ?? address, listenOptions =>
+            new(tls, services.GetRequiredService<TimeProvider>(), new GuardedLogger<EtcdTls>(services));
+        kestrel.Listen(services.GetRequiredService<SharedPortListenerFactory>().AddEndPoint(address, ConnectionProtocol.Tls), listenOptions =>
         {
-            if (HasTlsFromEndpointDefaults(listenOptions))
-            {
-                throw new InvalidOperationException(
-                    $"The etcd API at {address} has two TLS settings: EtcdTls, and UseHttps in ConfigureEndpointDefaults. To use EtcdTls, call "
-                    + "ConfigureEndpointDefaults after ListenEtcd. To use the application's certificate, call ListenEtcd without EtcdTls.");
-            }
             listenOptions.UseHttps(new TlsHandshakeCallbackOptions
             {
                 OnConnection = context =>
                     ValueTask.FromResult(OfferOnlyHttp1UntilServing(certificateProvider.GetTlsOptions(context.Connection))),
             });
             listenOptions.Use(CertificateRejectionResponder.CreateMiddleware).Use(certificateProvider.CreateTrustMonitorMiddleware);
-            listenOptions.Use(AuthorityHeaderRewritingPipe.CreateMiddleware).Use(RelaxLimitsMiddleware);
+            listenOptions.Use(AuthorityHeaderRewritingPipe.CreateMiddleware);
         });
     }
 

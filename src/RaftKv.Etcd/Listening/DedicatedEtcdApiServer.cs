@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Authentication;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
@@ -9,16 +10,24 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Http;
+using RaftKv.Etcd.Users;
 using RaftKv.Hosting;
 
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>An address of <see cref="DedicatedEtcdApiServer"/>.</summary>
-internal sealed record ApiListenAddress(EndPoint EndPoint, EtcdTls? Tls);
+internal sealed record ApiListenAddress(EndPoint EndPoint, EtcdTls? Tls)
+{
+    /// <summary>Whether clients on other machines can connect without a certificate.</summary>
+    public bool IsExposed => Tls?.TrustedRootsFile is null && EndPoint is not UnixDomainSocketEndPoint
+        && !(EndPoint is IPEndPoint { Address: var address } && IPAddress.IsLoopback(address));
+}
 
 /// <summary>
 /// A second Kestrel server in an application, only for the API. Kestrel has one set of limits and addresses per server, so a second server gives the
-/// API its own without using Kestrel's private members. Requests use the application's services.
+/// API its own. Requests use the application's services.
 /// </summary>
 internal sealed class DedicatedEtcdApiServer(IServiceProvider services, Action<IEndpointRouteBuilder> mapEndpoints) : IHostedService, IDisposable
 {
@@ -28,13 +37,17 @@ internal sealed class DedicatedEtcdApiServer(IServiceProvider services, Action<I
     {
         if (DocumentGenerationDetector.IsGenerating)
             return Task.CompletedTask;
+        ApiListenAddress[] addresses = [.. services.GetServices<ApiListenAddress>()];
+        bool allowsAnonymousClients = services.GetRequiredService<IOptions<EtcdApiOptions>>().Value.AllowsAnonymousClients;
+        services.GetRequiredService<UnprotectedApiWarningService>().HasOpenPort =
+            allowsAnonymousClients && addresses.Any(static address => address.IsExposed);
         // The empty builder ignores the application's --urls and Kestrel settings.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
         {
             ApiPortBinder portBinder = ApiPortBinder.ForDedicatedServer(kestrel, services);
-            foreach (ApiListenAddress address in services.GetServices<ApiListenAddress>())
-                portBinder.Listen(address.EndPoint, address.Tls);
+            foreach (ApiListenAddress address in addresses)
+                portBinder.Listen(address.EndPoint, address.Tls, address.IsExposed && !allowsAnonymousClients ? new AnonymousClientGuard() : null);
         });
         builder.Services.AddSingleton<ILoggerFactory>(new GuardedLoggerFactory(services.GetRequiredService<ILoggerFactory>()))
             .AddSingleton<IConnectionListenerFactory>(services.GetRequiredService<SharedPortListenerFactory>())
@@ -53,7 +66,8 @@ internal sealed class DedicatedEtcdApiServer(IServiceProvider services, Action<I
     private RequestDelegate BuildPipeline()
     {
         IServiceProviderIsService serviceChecker = services.GetRequiredService<IServiceProviderIsService>();
-        IApplicationBuilder apiPipeline = new ApplicationBuilder(services).UseRouting();
+        IApplicationBuilder apiPipeline =
+            new ApplicationBuilder(services).Use(services.GetRequiredService<BrowserRequestPolicy>().ServeCorsAsync).UseRouting();
         if (serviceChecker.IsService(typeof(IAuthenticationSchemeProvider)))
             apiPipeline.UseAuthentication();
         if (serviceChecker.IsService(typeof(IAuthorizationHandlerProvider)))

@@ -52,9 +52,14 @@ internal sealed class AccessChecker(
     {
         AuthData data = authStore.Current;
         if (!data.Enabled)
+        {
+            AnonymousClientGuard.RejectIfDenied(context);
             confidentialKeyGuard.RequireAccess(context, key, rangeEnd);
+        }
         else if (!KeyPermissionChecker.IsAllowed(data, Authenticate(data, context), permission, key, rangeEnd))
+        {
             throw EtcdErrorStatus.PermissionDenied.ToException();
+        }
     }
 
     /// <summary>Whether the caller is root, is the given user, or has the given role. Always true while authentication is disabled.</summary>

@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Grpc.Core;
-using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Wire;
@@ -24,13 +23,8 @@ internal sealed class ConfidentialKeyGuard(IEnumerable<ConfidentialPrefix> prefi
             static confidentialPrefix => confidentialPrefix.Prefix));
 
     /// <summary>Whether confidential keys exist and the call's client may not access them.</summary>
-    public bool IsClientRestricted(ServerCallContext context)
-    {
-        if (_confidentialRanges.IsEmpty)
-            return false;
-        HttpContext http = context.ResolveHttpContext();
-        return http.Connection.ClientCertificate is null && !EndpointAuthorizationInspector.IsAuthorized(http);
-    }
+    public bool IsClientRestricted(ServerCallContext context) =>
+        !_confidentialRanges.IsEmpty && AnonymousClientGuard.IsAnonymous(context.ResolveHttpContext());
 
     /// <summary>Rejects a restricted client's range if it overlaps a confidential prefix.</summary>
     public void RequireAccess(ServerCallContext context, ByteString key, ByteString rangeEnd)

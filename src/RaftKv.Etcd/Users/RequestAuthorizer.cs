@@ -41,7 +41,14 @@ internal sealed class RequestAuthorizer(
             await checks.CheckLeaseKeysAsync(context, leaseId, permission).ConfigureAwait(false);
     }
 
-    private bool IsUnrestricted(ServerCallContext context) => !accessChecker.IsAuthEnabled && !confidentialKeyGuard.IsClientRestricted(context);
+    private bool IsUnrestricted(ServerCallContext context)
+    {
+        if (accessChecker.IsAuthEnabled)
+            return false;
+        // Authentication may have been disabled since the call was admitted.
+        AnonymousClientGuard.RejectIfDenied(context);
+        return !confidentialKeyGuard.IsClientRestricted(context);
+    }
 
     private RequestAuthorizer ForOneRequest(bool hasPassedBarrier) =>
         new(accessChecker.ForOneRequest(), confidentialKeyGuard, store, options) { _hasPassedBarrier = hasPassedBarrier };

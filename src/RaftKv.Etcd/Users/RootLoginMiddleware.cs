@@ -1,18 +1,22 @@
 using System.Text;
 using Grpc.Core;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using RaftKv.Audit;
+using RaftKv.Etcd.Http;
 using RaftKv.Etcd.Wire.Stored;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>Admits only browser users with the role root. While authentication is disabled, it admits everyone.</summary>
+/// <summary>Admits only browser users with the role root.</summary>
 /// <remarks>
 /// The browser prompts for a name and a password. A cookie then holds a token, which avoids a slow password check on every request.
 /// </remarks>
 internal sealed class RootLoginMiddleware(
-    AuthStore authStore, IAuthTokenProvider tokenProvider, PasswordAuthenticator authenticator, KeyValueStore store, ILoggerFactory loggers)
+    AuthStore authStore, IAuthTokenProvider tokenProvider, PasswordAuthenticator authenticator, KeyValueStore store, ILoggerFactory loggers,
+    BrowserRequestPolicy browserPolicy, IOptions<EtcdApiOptions> apiOptions)
 {
     private const string CookieName = "raftkv-token";
     private const string BasicSchemePrefix = "Basic ";
@@ -23,10 +27,12 @@ internal sealed class RootLoginMiddleware(
     public async Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
         AuthData data = authStore.Current;
-        string? user = data.Enabled
-            ? FindRootUser(data, context.Request.Cookies[CookieName]) ?? await SignInAsync(data, context).ConfigureAwait(false)
-            : null;
-        if (!data.Enabled || user is not null)
+        if (!data.Enabled)
+        {
+            await ServeWithoutUsersAsync(context, next).ConfigureAwait(false);
+            return;
+        }
+        if ((FindRootUser(data, context.Request.Cookies[CookieName]) ?? await SignInAsync(data, context).ConfigureAwait(false)) is { } user)
         {
             context.Items[AuditEntry.UserNameHttpItemKey] = user;
             await next(context).ConfigureAwait(false);
@@ -36,6 +42,17 @@ internal sealed class RootLoginMiddleware(
         context.Response.Headers.WWWAuthenticate = "Basic realm=\"raftkv\", charset=\"UTF-8\"";
         context.Response.Headers.CacheControl = "no-store";
         await context.Response.WriteAsync("Log in as a user with the role root.\n").ConfigureAwait(false);
+    }
+
+    private Task ServeWithoutUsersAsync(HttpContext context, RequestDelegate next)
+    {
+        string? refusal = !apiOptions.Value.AllowsAnonymousClients
+            ? "This path is only for users with the role root. Add such a user, and run 'etcdctl auth enable'."
+            : context.Connection.ClientCertificate is null ? browserPolicy.HostNames.FindRefusal(context.Request) : null;
+        if (refusal is null)
+            return next(context);
+        (context.Response.StatusCode, context.Response.ContentType) = (StatusCodes.Status403Forbidden, "text/plain; charset=utf-8");
+        return context.Response.WriteAsync($"{refusal}\n");
     }
 
     // Returns the token's user if that user has the role root.
@@ -71,7 +88,9 @@ internal sealed class RootLoginMiddleware(
             string token = await authenticator.IssueTokenAsync(name, password, context.RequestAborted).ConfigureAwait(false);
             if (FindRootUser(data, token) is null)
                 return false;
-            CookieOptions options = new() { HttpOnly = true, IsEssential = true, SameSite = SameSiteMode.Strict, Secure = context.Request.IsHttps };
+            // An HTTP/2 client chooses its scheme, so the scheme can only add the restriction, as behind a proxy that ends TLS.
+            bool isSecure = context.Features.Get<ITlsHandshakeFeature>() is not null || context.Request.IsHttps;
+            CookieOptions options = new() { HttpOnly = true, IsEssential = true, SameSite = SameSiteMode.Strict, Secure = isSecure };
             context.Response.Cookies.Append(CookieName, token, options);
             return true;
         }

@@ -203,10 +203,9 @@ public sealed class JobRunTests
         IPEndPoint address = FreePorts.Pick(1)[0];
         WebApplicationBuilder builder = WebApplication.CreateBuilder();
         builder.Logging.ClearProviders();
-        builder.Services.AddSingleton(fleet.Store).AddEtcdApi();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
+        builder.Services.AddSingleton(fleet.Store).AddEtcdApi().AddEtcdServer(address);
+        builder.WebHost.UseUrls("http://127.0.0.1:0");
         await using WebApplication server = builder.Build();
-        server.MapEtcdApi();
         await server.StartAsync();
         await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = $"{address}", RequestTimeout = TimeSpan.FromMinutes(1) });
         fleet.Connect = _ => client;

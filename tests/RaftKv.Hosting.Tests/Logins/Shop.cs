@@ -115,11 +115,7 @@ internal sealed class Shop(Link link, int size) : IAsyncDisposable
     private async Task AddClientAsync(IServiceCollection services)
     {
         _server ??= await TestHost.OpenStoreAsync();
-        EtcdPort port = _serverPort ??= await EtcdPort.OpenAsync(_server, addMiddleware: server => server.Use(async (http, next) =>
-        {
-            await ServerPause.WaitAsync(http.RequestAborted);
-            await next(http);
-        }));
+        EtcdPort port = _serverPort ??= await EtcdPort.OpenAsync(_server, beforeRequest: http => ServerPause.WaitAsync(http.RequestAborted));
         services.AddRaftKvClient(options => (options.EndPoints, options.RequestTimeout) = (port.Url, RequestTimeout));
         // With a client, the recipe omits the checks of a member.
         services.PostConfigure<HealthCheckServiceOptions>(static checks => checks.Registrations

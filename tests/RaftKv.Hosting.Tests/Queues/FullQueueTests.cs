@@ -29,10 +29,9 @@ public sealed class FullQueueTests
         WebApplicationBuilder builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = folder.Path });
         builder.Logging.ClearProviders();
         builder.AddRaftKv(static options => (options.RequestTimeout, options.StoreBytesMax) = (Until.WaitLimit, 1 << 20));
-        builder.Services.AddEtcdApi();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
+        builder.Services.AddEtcdApi().AddEtcdServer(address);
+        builder.WebHost.UseUrls("http://127.0.0.1:0");
         await using WebApplication application = builder.Build();
-        application.MapEtcdApi();
         await application.StartAsync();
         await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = $"{address}", RequestTimeout = Until.WaitLimit });
         KeyValueStore store = application.Services.GetRequiredService<KeyValueStore>();

@@ -1,7 +1,6 @@
 using System.Net;
-using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using RaftKv.Client;
 using RaftKv.Etcd;
 using RaftKv.Samples.Cluster.Processes;
@@ -12,7 +11,7 @@ namespace RaftKv.Integrations.Tests.Support;
 internal sealed class TestStore : IAsyncDisposable
 {
     private readonly IPEndPoint _address = FreePorts.Pick(1)[0];
-    private WebApplication? _server;
+    private IHost? _server;
     private RaftKvClient? _client;
 
     public KeyValueStore Member { get; private set; } = null!;
@@ -39,11 +38,9 @@ internal sealed class TestStore : IAsyncDisposable
         await StopServerAsync();
         if (member != Member)
             await Member.DisposeAsync();
-        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.Services.AddSingleton(Member = member).AddRouting().AddEtcdApi();
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.ListenEtcd(_address));
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Services.AddSingleton(Member = member).AddEtcdApi().AddEtcdServer(_address);
         _server = builder.Build();
-        _server.MapEtcdApi();
         await _server.StartAsync();
     }
 
@@ -93,6 +90,6 @@ internal sealed class TestStore : IAsyncDisposable
         if (_server is null)
             return;
         await _server.StopAsync(new CancellationToken(canceled: true));
-        await _server.DisposeAsync();
+        await ((IAsyncDisposable)_server).DisposeAsync();
     }
 }

@@ -82,7 +82,7 @@ internal static class FlagTable
         new("tls-min-version", FlagKind.Text, "TLS1.2", "TLS1.2 or TLS1.3"),
         new("tls-max-version", FlagKind.Text, "", "TLS1.2 or TLS1.3"),
         new("cipher-suites", FlagKind.Text, "", "cipher suites for TLS 1.2, separated by commas"),
-        new("cors", FlagKind.Text, "*", "origins whose pages may read the JSON gateway"),
+        new("cors", FlagKind.Text, "", "origins whose pages may call the JSON gateway, or * for all"),
         new("host-whitelist", FlagKind.Text, "*", "host names by which HTTP without TLS may reach the server"),
         new("auth-token", FlagKind.Text, "simple", "simple, or jwt with its options"),
         new("auth-token-ttl", FlagKind.Number, "300", "seconds after which an unused simple token expires"),

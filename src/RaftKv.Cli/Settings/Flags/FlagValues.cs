@@ -35,9 +35,6 @@ internal sealed class FlagValues
 
     public string[] GetList(string name) => GetText(name).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 
-    /// <summary>Reads an allow list. An empty result means that everything is allowed.</summary>
-    public string[] GetAllowList(string name) => GetList(name).Contains("*") ? [] : GetList(name);
-
     public string[] GetUrls(string name) => EtcdUrlParser.SplitIntoSortedUrls(GetText(name));
 
     /// <summary>Sets a flag.</summary>

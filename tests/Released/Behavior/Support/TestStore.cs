@@ -1,6 +1,6 @@
 using System.Net;
-using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Hosting;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
@@ -35,16 +35,16 @@ internal sealed class TestStore(IHost host, FakeTimeProvider clock, RaftKvClient
             return new TestStore(host, clock, client: null);
         }
 
-        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         builder.AddRaftKv(Configure);
-        builder.Services.AddRouting().AddEtcdApi();
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.ListenEtcd(new IPEndPoint(IPAddress.Loopback, 0)));
-        WebApplication server = builder.Build();
-        server.MapEtcdApi();
+        Socket? listener = null;
+        builder.Services.AddEtcdApi().AddEtcdServer(new IPEndPoint(IPAddress.Loopback, 0)).Configure<SocketTransportOptions>(
+            sockets => sockets.CreateBoundListenSocket = address => listener = SocketTransportOptions.CreateDefaultBoundListenSocket(address));
+        IHost server = builder.Build();
         await server.StartAsync();
         await Wait.ForFormatAsync(server.Services.GetRequiredService<KeyValueStore>());
         await server.WaitUntilEtcdApiServesAsync();
-        return new TestStore(server, clock, Connect(server.Urls.First()));
+        return new TestStore(server, clock, Connect($"http://{listener!.LocalEndPoint}"));
 
         void Configure(RaftKvOptions options)
         {
