@@ -49,8 +49,7 @@ internal sealed class S3BucketTarget(Lazy<IAmazonS3> client, string bucket, stri
                     .ConfigureAwait(false);
                 completeRequest.PartETags.Add(new PartETag(index + 1, partResponse.ETag));
             }
-            await SendWithTimeoutAsync(
-                "write to", request => client.Value.CompleteMultipartUploadAsync(completeRequest, request.Token), cancellationToken)
+            await SendWithTimeoutAsync("write to", request => CompleteUploadAsync(completeRequest, request.Token), cancellationToken)
                 .ConfigureAwait(false);
         }
         catch
@@ -93,6 +92,13 @@ internal sealed class S3BucketTarget(Lazy<IAmazonS3> client, string bucket, stri
 
     protected override (int Status, string? Code)? GetErrorResponse(Exception failure) =>
         failure is AmazonS3Exception { StatusCode: not 0 } serviceError ? ((int)serviceError.StatusCode, serviceError.ErrorCode) : null;
+
+    // S3 sends the status 200 before it assembles the parts, so only the body confirms the upload. The SDK also accepts an empty or foreign one.
+    private async Task<string> CompleteUploadAsync(CompleteMultipartUploadRequest request, CancellationToken cancellationToken)
+    {
+        CompleteMultipartUploadResponse response = await client.Value.CompleteMultipartUploadAsync(request, cancellationToken).ConfigureAwait(false);
+        return response.ETag ?? response.Key ?? throw new XmlException("The response does not confirm the upload.");
+    }
 
     [SuppressMessage("Security", "CA5351", Justification = "The protocol's checksum against damage in transit.")]
     private static string ComputeMd5Base64(ArraySegment<byte> content) => Convert.ToBase64String(MD5.HashData(content));

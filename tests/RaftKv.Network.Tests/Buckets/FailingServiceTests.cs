@@ -60,6 +60,30 @@ public sealed class FailingServiceTests
         await Assert.ThrowsAsync<IOException>(() => target.OpenAsync("a", default));
     }
 
+    [Theory]
+    [InlineData("", false)]
+    [InlineData("\n  \n", false)]
+    [InlineData("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n  ", false)]
+    [InlineData("<html><body>Gateway</body></html>", false)]
+    [InlineData("<Error><Code>InvalidPart</Code></Error>", false)]
+    [InlineData("<CompleteMultipartUploadResult><Key>p/a</Key><ETag>\"1-2\"</ETag></CompleteMultipartUploadResult>", true)]
+    public async Task A_multipart_upload_to_S3_is_saved_only_if_the_body_of_its_completion_says_so(string completion, bool isSaved)
+    {
+        bool isAborted = false;
+        IBackupTarget target = Target(Service.S3, (request, _) =>
+        {
+            isAborted |= request.Method == HttpMethod.Delete;
+            string body = request.Method != HttpMethod.Post ? ""
+                : request.RequestUri!.Query.Contains("uploadId", StringComparison.Ordinal) ? completion
+                : "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>";
+            return Task.FromResult(new HttpResponseMessage { Content = new StringContent(body), Headers = { ETag = new("\"1\"") } });
+        });
+
+        Exception? failure = await Record.ExceptionAsync(() => target.WriteAsync("a", new MemoryStream(new byte[(5 << 20) + 1]), default));
+
+        Assert.Equal((isSaved, !isSaved, !isSaved), (failure is null, failure is IOException, isAborted));
+    }
+
     [Long]
     [Theory]
     [InlineData(Service.S3, false, "access is denied (AccessDenied)")]
