@@ -63,6 +63,7 @@ public static class EtcdApiExtensions
         services.AddSingleton<PasswordAuthenticator>().AddSingleton<RootLoginMiddleware>().AddSingleton<ConfidentialKeyGuard>();
         services.AddSingleton<UnprotectedApiWarningService>().AddHostedService(
             static provider => provider.GetRequiredService<UnprotectedApiWarningService>());
+        services.AddOptionsWithValidateOnStart<EtcdApiOptions, TokenSettingsValidator>();
         services.AddSingleton<IAuthTokenProvider>(static provider =>
         {
             EtcdApiOptions apiOptions = provider.GetRequiredService<IOptions<EtcdApiOptions>>().Value;

@@ -1,4 +1,5 @@
 using RaftKv.Etcd;
+using RaftKv.Etcd.Users;
 
 namespace RaftKv.Cli.Settings;
 
@@ -21,17 +22,19 @@ internal static class AuthTokenFlagParser
         {
             if (option.Length < 2 || !KnownOptions.Contains(option[0]))
                 throw new SettingsException($"--auth-token has an unknown option; the options are {string.Join(", ", KnownOptions)}");
-            options[option[0]] = option[1];
+            if (!options.TryAdd(option[0], option[1]))
+                throw new SettingsException($"--auth-token has the option {option[0]} twice; remove one");
         }
-        return new JwtOptions
+        JwtOptions jwt = new()
         {
             SignMethod = options.GetValueOrDefault("sign-method") is { Length: 5 } method
                 ? method
                 : throw new SettingsException("--auth-token=jwt needs a sign-method, such as RS256"),
             PrivateKeyFile = options.GetValueOrDefault("priv-key"),
             PublicKeyFile = options.GetValueOrDefault("pub-key"),
-            TimeToLive = GoFlagParser.ParseDuration(options.GetValueOrDefault("ttl", "5m"))
+            TimeToLive = GoFlagParser.ParseDuration(options.GetValueOrDefault("ttl") is { Length: > 0 } ttl ? ttl : "5m")
                 ?? throw new SettingsException($"--auth-token has the ttl \"{options["ttl"]}\", which is not a duration; use a value such as 5m"),
         };
+        return TokenSettingsValidator.FindError(jwt) is { } error ? throw new SettingsException($"--auth-token: {error}") : jwt;
     }
 }

@@ -220,7 +220,7 @@ internal sealed class ServerSettings
         api.LearnersMax = (int)Math.Clamp(_flags.GetNumber("max-learners"), 0, int.MaxValue);
         api.ChecksReconfiguration = _flags.GetBool("strict-reconfig-check");
         api.PasswordCost = _flags.GetNumber("bcrypt-cost") is >= 4 and <= 31 and var cost ? (int)cost : api.PasswordCost;
-        api.TokenTime = TimeSpan.FromSeconds(_flags.GetNumber("auth-token-ttl"));
+        api.TokenTime = _flags.GetNumber("auth-token-ttl") is > 0 and var seconds ? TimeSpan.FromSeconds(seconds) : api.TokenTime;
         api.TakesUsersFromCertificates = _flags.GetBool("client-cert-auth");
         // As in etcd, the server listens on loopback unless a flag names another address.
         api.AllowsAnonymousClients = true;

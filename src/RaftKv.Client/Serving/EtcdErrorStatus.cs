@@ -50,6 +50,8 @@ internal static class EtcdErrorStatus
         new(StatusCode.InvalidArgument, "etcdserver: hashedPassword is not base64; encode the bcrypt hash in base64, or set password instead");
     public static readonly Status PasswordEmpty =
         new(StatusCode.InvalidArgument, "etcdserver: the new password is empty; set password or hashedPassword");
+    public static readonly Status RootPasswordEmpty =
+        FailedPrecondition("the password of root is empty, so root could not log in; first run etcdctl user passwd root");
     public static readonly Status PasswordHashOfEmpty =
         new(StatusCode.InvalidArgument, "etcdserver: hashedPassword is a hash of the empty password; hash a password that is not empty");
     public static readonly Status PasswordTooLong =

@@ -16,6 +16,12 @@ internal sealed class AuthService(
 {
     public override async Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context)
     {
+        // The empty password never logs in, so nobody could administer the cluster afterward, unless root has a certificate.
+        if (!options.Value.TakesUsersFromCertificates && AuthStore.FindUser(authStore.Current, AuthStore.RootName) is { } root
+            && await NewPasswordValidator.IsHashOfEmptyAsync(root.Password).ConfigureAwait(false))
+        {
+            throw EtcdErrorStatus.RootPasswordEmpty.ToException();
+        }
         await authStore.UpdateAtomicallyAsync(AuthDataEditor.EnableAuth, context.CancellationToken).ConfigureAwait(false);
         return new AuthEnableResponse { Header = headers.ForCurrentRevision() };
     }

@@ -20,7 +20,7 @@ internal sealed class AccessChecker(
 
     // The caller of the one request that this instance checks. It is resolved again only after users or roles have changed.
     private bool _remembersCaller;
-    private (AuthData Data, User User)? _caller;
+    private (AuthData Data, Caller Caller)? _caller;
 
     /// <summary>An object that is replaced whenever users, roles or the state of authentication change.</summary>
     public object AuthStateMarker => authStore.Current;
@@ -43,7 +43,7 @@ internal sealed class AccessChecker(
     public void RequireRoot(ServerCallContext context)
     {
         AuthData data = authStore.Current;
-        if (data.Enabled && !Authenticate(data, context).Roles.Contains(AuthStore.RootName))
+        if (data.Enabled && !Authenticate(data, context).User.Roles.Contains(AuthStore.RootName))
             throw EtcdErrorStatus.PermissionDenied.ToException();
     }
 
@@ -56,7 +56,7 @@ internal sealed class AccessChecker(
             AnonymousClientGuard.RejectIfDenied(context);
             confidentialKeyGuard.RequireAccess(context, key, rangeEnd);
         }
-        else if (!KeyPermissionChecker.IsAllowed(data, Authenticate(data, context), permission, key, rangeEnd))
+        else if (!KeyPermissionChecker.IsAllowed(data, AuthenticateForKeys(data, context), permission, key, rangeEnd))
         {
             throw EtcdErrorStatus.PermissionDenied.ToException();
         }
@@ -68,7 +68,7 @@ internal sealed class AccessChecker(
         AuthData data = authStore.Current;
         if (!data.Enabled)
             return true;
-        User caller = Authenticate(data, context);
+        User caller = Authenticate(data, context).User;
         return caller.Roles.Contains(AuthStore.RootName) || caller.Name.ToStringUtf8() == user || (role is not null && caller.Roles.Contains(role));
     }
 
@@ -77,29 +77,27 @@ internal sealed class AccessChecker(
     /// do not fail because the stream's token has expired.
     /// </summary>
     public AccessChecker BindToStreamUser(ServerCallContext context) =>
-        new(authStore, tokenProvider, confidentialKeyGuard, options) { _streamUser = FindUser(context) };
+        new(authStore, tokenProvider, confidentialKeyGuard, options)
+        {
+            _streamUser = FindCaller(context) is (var user, IsOutdated: false) ? user : null,
+        };
 
     /// <summary>Returns the checks for one request, which share the verification of its credentials. They are not thread-safe.</summary>
     public AccessChecker ForOneRequest() =>
         new(authStore, tokenProvider, confidentialKeyGuard, options) { _streamUser = _streamUser, _remembersCaller = true };
 
+    /// <summary>Whether the caller may access all keys, as root may.</summary>
+    public bool HasPermissionForAllKeys(ServerCallContext context) => authStore.Current is { Enabled: true } data
+        ? AuthenticateForKeys(data, context).Roles.Contains(AuthStore.RootName)
+        : !confidentialKeyGuard.IsClientRestricted(context);
+
     /// <summary>Whether the user has a permission for all keys from the first to the last.</summary>
     public bool HasPermissionForSpan(ServerCallContext context, Kind permission, ReadOnlySpan<byte> firstKey, ReadOnlySpan<byte> lastKey) =>
         authStore.Current is { Enabled: true } data && KeyPermissionChecker.IsAllowed(
-            data, Authenticate(data, context), permission, ByteString.CopyFrom(firstKey), ByteString.CopyFrom([.. lastKey, 0]));
+            data, AuthenticateForKeys(data, context), permission, ByteString.CopyFrom(firstKey), ByteString.CopyFrom([.. lastKey, 0]));
 
     /// <summary>Returns the call's user, or null if it has none. A call that needs a user fails at its own check.</summary>
-    public User? FindUser(ServerCallContext context)
-    {
-        try
-        {
-            return authStore.Current is { Enabled: true } data ? Authenticate(data, context) : null;
-        }
-        catch (Exception e) when (e is RpcException or RaftKvException)
-        {
-            return null;
-        }
-    }
+    public User? FindUser(ServerCallContext context) => FindCaller(context)?.User;
 
     /// <summary>Whether a call was rejected only because its token has expired.</summary>
     public bool HasExpiredToken(ServerCallContext context) =>
@@ -111,34 +109,51 @@ internal sealed class AccessChecker(
         var token => token.StartsWith(BearerPrefix, StringComparison.Ordinal) ? token[BearerPrefix.Length..] : token,
     };
 
-    private User Authenticate(AuthData data, ServerCallContext context)
+    private Caller? FindCaller(ServerCallContext context)
+    {
+        try
+        {
+            return authStore.Current is { Enabled: true } data ? Authenticate(data, context) : null;
+        }
+        catch (Exception e) when (e is RpcException or RaftKvException)
+        {
+            return null;
+        }
+    }
+
+    private User AuthenticateForKeys(AuthData data, ServerCallContext context) =>
+        Authenticate(data, context) is (var user, IsOutdated: false) ? user : throw EtcdErrorStatus.AuthRevisionOld.ToException();
+
+    private Caller Authenticate(AuthData data, ServerCallContext context)
     {
         if (_caller is var (callerData, caller) && ReferenceEquals(callerData, data))
             return caller;
-        User user = ResolveCaller(data, context);
+        Caller resolved = ResolveCaller(data, context);
         if (_remembersCaller)
-            _caller = (data, user);
-        return user;
+            _caller = (data, resolved);
+        return resolved;
     }
 
-    private User ResolveCaller(AuthData data, ServerCallContext context)
+    private Caller ResolveCaller(AuthData data, ServerCallContext context)
     {
         if (_streamUser is not null)
         {
-            return data.Users.FirstOrDefault(user => user.Name == _streamUser.Name && user.Password == _streamUser.Password)
-                ?? throw EtcdErrorStatus.InvalidToken.ToException();
+            return new(data.Users.FirstOrDefault(user => user.Name == _streamUser.Name && user.Password == _streamUser.Password)
+                ?? throw EtcdErrorStatus.InvalidToken.ToException());
         }
         if (TokenOf(context) is { } token)
         {
-            string name = tokenProvider.ResolveUser(data, token) ?? throw EtcdErrorStatus.InvalidToken.ToException();
-            return AuthStore.FindUser(data, name) ?? throw EtcdErrorStatus.InvalidToken.ToException();
+            (string name, bool isOutdated) = tokenProvider.ResolveUser(data, token) ?? throw EtcdErrorStatus.InvalidToken.ToException();
+            return new(AuthStore.FindUser(data, name) ?? throw EtcdErrorStatus.InvalidToken.ToException(), isOutdated);
         }
         // Fall back to the common name of the client's certificate. This applies only to gRPC, not to the JSON gateway.
         if (options.Value.TakesUsersFromCertificates && context.GetHeader(JsonGatewayCallContext.GatewayMarkerKey) is null
             && context.ResolveHttpContext().Connection.ClientCertificate is { } certificate && CommonNameReader.Read(certificate) is { } commonName)
         {
-            return AuthStore.FindUser(data, commonName) ?? throw EtcdErrorStatus.PermissionDenied.ToException();
+            return new(AuthStore.FindUser(data, commonName) ?? throw EtcdErrorStatus.PermissionDenied.ToException());
         }
         throw EtcdErrorStatus.UserNameEmpty.ToException();
     }
+
+    private readonly record struct Caller(User User, bool IsOutdated = false);
 }

@@ -35,7 +35,8 @@ internal sealed class AuthStore(KeyValueStore store)
             // An empty secret would let anyone forge tokens. So an imported state gets a secret even if nothing else changed.
             if (changedData.Equals(previousData) && (bytes.IsEmpty || !changedData.Secret.IsEmpty))
                 return null;
-            if (changedData.Secret.IsEmpty)
+            // A new secret invalidates all tokens. It is also replaced on enabling, because a member of 0.10 disables without doing so.
+            if (changedData.Secret.IsEmpty || changedData.Enabled != previousData.Enabled)
                 changedData.Secret = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(TokenSigningSecretBytes));
             return changedData.ToByteArray();
         },

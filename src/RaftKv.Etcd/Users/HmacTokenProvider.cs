@@ -8,8 +8,8 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>
-/// Tokens that are signed with a cluster secret, so that any member can verify them. A token becomes invalid when the user's password changes, or
-/// when it is idle for too long. Each member tracks the last use separately.
+/// Tokens that are signed with a cluster secret, so that any member can verify them. A token becomes invalid when the user's password changes, when
+/// authentication is disabled, or when it is idle for too long. Each member tracks the last use separately.
 /// </summary>
 internal sealed class HmacTokenProvider(TimeSpan timeToLive, TimeProvider time) : IAuthTokenProvider
 {
@@ -24,7 +24,7 @@ internal sealed class HmacTokenProvider(TimeSpan timeToLive, TimeProvider time) 
         return $"{Base64Url.EncodeToString(body)}.{Base64Url.EncodeToString(Sign(data, body))}";
     }
 
-    public string? ResolveUser(AuthData data, string token)
+    public TokenUser? ResolveUser(AuthData data, string token)
     {
         if (VerifyAndParse(data, token) is not { } parsedToken || IsRevoked(data, parsedToken))
             return null;
@@ -41,7 +41,7 @@ internal sealed class HmacTokenProvider(TimeSpan timeToLive, TimeProvider time) 
         if (_lastUseTimeByToken.Count > TrackedTokensMax)
             _lastUseTimeByToken.Clear();
         _lastUseTimeByToken[token] = now;
-        return parsedToken.User;
+        return new TokenUser(parsedToken.User);
     }
 
     public bool IsAuthenticButExpired(AuthData data, string token) => VerifyAndParse(data, token) is { } parsedToken && !IsRevoked(data, parsedToken);

@@ -1,16 +1,17 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text.RegularExpressions;
 
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Creates and verifies JSON Web Signatures.</summary>
-internal sealed class JwtSigner
+internal sealed partial class JwtSigner
 {
     private readonly Func<byte[], byte[]>? _sign;
     private readonly Func<byte[], byte[], bool> _verify;
 
     /// <exception cref="IOException">A key cannot be read.</exception>
-    /// <exception cref="CryptographicException">A key does not fit the method, or there is no such method.</exception>
+    /// <exception cref="CryptographicException">The keys do not fit the method or each other, or there is no such method.</exception>
     public JwtSigner(JwtOptions options)
     {
         SigningMethod = options.SignMethod;
@@ -21,15 +22,17 @@ internal sealed class JwtSigner
             [_, _, '5', '1', '2'] => HashAlgorithmName.SHA512,
             _ => throw UnknownMethodError(SigningMethod),
         };
-        string keyFile = options.PrivateKeyFile ?? options.PublicKeyFile
+        // As in etcd, an empty path is no path.
+        string? privateKeyFile = options.PrivateKeyFile is "" ? null : options.PrivateKeyFile;
+        string publicKeyFile = (options.PublicKeyFile is "" ? null : options.PublicKeyFile) ?? privateKeyFile
             ?? throw new CryptographicException("no key is configured; set priv-key or pub-key");
-        string publicKeyFile = options.PublicKeyFile ?? keyFile;
-        bool canSign = options.PrivateKeyFile is not null;
+        string keyFile = privateKeyFile ?? publicKeyFile;
+        bool canSign = privateKeyFile is not null;
         SecretFileValidator.RequireExists(canSign ? "priv-key" : "pub-key", keyFile);
         switch (SigningMethod[..2])
         {
             case "HS":
-                byte[] secret = File.ReadAllBytes(keyFile);
+                byte[] secret = ReadSecret(privateKeyFile);
                 _sign = data => Hmac(hashAlgorithm, secret, data);
                 _verify = (data, signature) => CryptographicOperations.FixedTimeEquals(Hmac(hashAlgorithm, secret, data), signature);
                 break;
@@ -49,6 +52,7 @@ internal sealed class JwtSigner
             default:
                 throw UnknownMethodError(SigningMethod);
         }
+        RequireOwnSignaturesValid();
     }
 
     public string SigningMethod { get; }
@@ -57,6 +61,39 @@ internal sealed class JwtSigner
     public byte[]? Sign(byte[] data) => _sign?.Invoke(data);
 
     public bool Verify(byte[] data, byte[] signature) => _verify(data, signature);
+
+    // Otherwise the mistake would show only after auth enable, when nobody can log in to undo it.
+    private void RequireOwnSignaturesValid()
+    {
+        byte[] data = [0];
+        byte[]? signature;
+        try
+        {
+            signature = Sign(data);
+        }
+        catch (CryptographicException e)
+        {
+            throw new CryptographicException(
+                $"priv-key cannot sign with {SigningMethod}; specify a private key, and check that priv-key and pub-key are not swapped", e);
+        }
+        if (signature is not null && !Verify(data, signature))
+            throw new CryptographicException("priv-key and pub-key are not one pair; specify the matching public key, or omit pub-key");
+    }
+
+    private static byte[] ReadSecret(string? file)
+    {
+        const string Remedy = "set priv-key to a file with a secret, such as the output of openssl rand -base64 32";
+        string? text = file is null ? null : File.ReadAllText(file);
+        string? mistake = text is null ? "an HS method signs with a secret, and has no public key"
+            : text.All(static character => character == '\0' || char.IsWhiteSpace(character)) ? "priv-key is empty, so anyone could sign tokens"
+            : PublicKey().IsMatch(text) && !text.Contains("PRIVATE KEY-----", StringComparison.Ordinal)
+                ? "priv-key is a public key or a certificate, so anyone who has it could sign tokens"
+            : null;
+        return mistake is null ? File.ReadAllBytes(file!) : throw new CryptographicException($"{mistake}; {Remedy}");
+    }
+
+    [GeneratedRegex(@"BEGIN [A-Z0-9 ]*(PUBLIC KEY|CERTIFICATE)|^(ssh|ecdsa)-\S+ AAAA")]
+    private static partial Regex PublicKey();
 
     private static T ReadKey<T>(T key, string file)
         where T : AsymmetricAlgorithm

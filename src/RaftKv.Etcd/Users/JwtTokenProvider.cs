@@ -1,4 +1,5 @@
 using System.Buffers.Text;
+using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -7,7 +8,7 @@ using RaftKv.Etcd.Wire.Stored;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>JSON Web Tokens with etcd's claims: the user name, the auth revision and the expiry time.</summary>
+/// <summary>JSON Web Tokens with etcd's claims (the user name, the auth revision and the expiry time), and a stamp of the password.</summary>
 /// <remarks>
 /// Microsoft.IdentityModel.JsonWebTokens is not used. It supports native AOT, but it rejects HS secrets shorter than the hash, which etcd clusters
 /// use. It also lacks EdDSA, and the claims would still need custom checks. This class only splits the token, and .NET does all cryptography
@@ -15,6 +16,8 @@ namespace RaftKv.Etcd.Users;
 /// </remarks>
 internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : IAuthTokenProvider
 {
+    private const string StampClaim = "stamp";
+
     private readonly JwtSigner _signer = new(options);
 
     public string Issue(AuthData data, string user)
@@ -24,6 +27,7 @@ internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : 
         {
             ["exp"] = (time.GetUtcNow() + options.TimeToLive).ToUnixTimeSeconds(),
             ["revision"] = data.Revision,
+            [StampClaim] = ComputeStamp(data, user),
             ["username"] = user,
         };
         string signingInput = $"{Encode(header)}.{Encode(claims)}";
@@ -31,7 +35,7 @@ internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : 
         return $"{signingInput}.{Base64Url.EncodeToString(signature)}";
     }
 
-    public string? ResolveUser(AuthData data, string token)
+    public TokenUser? ResolveUser(AuthData data, string token)
     {
         using JsonDocument? document = VerifyAndParse(token);
         if (document?.RootElement is not { ValueKind: JsonValueKind.Object } claims)
@@ -43,8 +47,12 @@ internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : 
         if (!isValidNow || ReadNumericClaim(claims, "revision") is not (>= 0 and var revision)
             || !claims.TryGetProperty("username", out JsonElement user) || user.ValueKind != JsonValueKind.String)
             return null;
-        // If users or roles changed after the token was issued, this error makes the client log in again.
-        return revision < data.Revision ? throw EtcdErrorStatus.AuthRevisionOld.ToException() : user.GetString();
+        TokenUser tokenUser = new(user.GetString()!, IsOutdated: revision < data.Revision);
+        // Only the stamp shows that the user and the password are still the same. Without that proof, this error makes the client log in again.
+        return !tokenUser.IsOutdated || (ComputeStamp(data, tokenUser.Name) is { } expected
+            && claims.TryGetProperty(StampClaim, out JsonElement stamp) && stamp.ValueKind == JsonValueKind.String && stamp.ValueEquals(expected))
+            ? tokenUser
+            : throw EtcdErrorStatus.AuthRevisionOld.ToException();
     }
 
     public bool IsAuthenticButExpired(AuthData data, string token)
@@ -53,6 +61,11 @@ internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : 
         return document?.RootElement is { ValueKind: JsonValueKind.Object } claims
             && ReadNumericClaim(claims, "exp") <= time.GetUtcNow().ToUnixTimeSeconds();
     }
+
+    // The stamp changes with the password's salted hash, and with the cluster's secret, which is replaced when authentication is disabled.
+    private static string? ComputeStamp(AuthData data, string user) => AuthStore.FindUser(data, user) is { } found
+        ? Base64Url.EncodeToString(HMACSHA256.HashData(data.Secret.Span, found.Password.Span).AsSpan(0, 8))
+        : null;
 
     // Returns the token's claims, or null if its signature is invalid.
     private JsonDocument? VerifyAndParse(string token)

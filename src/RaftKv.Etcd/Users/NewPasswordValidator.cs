@@ -1,12 +1,13 @@
 using System.Globalization;
 using System.Text;
+using Google.Protobuf;
 using Grpc.Core;
 using RaftKv.Etcd.Errors;
 
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Refuses a new password whose hash would also admit a password that its owner did not choose.</summary>
-/// <remarks>These checks run before a change is proposed. Logins and replayed log entries skip them, so stored passwords keep working.</remarks>
+/// <remarks>These checks run before a change is proposed. Logins skip them, so stored passwords keep working, except the empty one.</remarks>
 internal static class NewPasswordValidator
 {
     // bcrypt ignores all further bytes.
@@ -25,6 +26,17 @@ internal static class NewPasswordValidator
             throw EtcdErrorStatus.PasswordHasNul.ToException();
     }
 
+    /// <summary>Whether a password matches the hash of the empty password, which an unset variable leaves behind. It never logs in.</summary>
+    public static bool HashesAsEmpty(string password) => password.Take(PasswordBytesMax).All(static character => character == '\0');
+
+    /// <summary>Whether a hash is that of the empty password. A hash that is too expensive to verify counts as another.</summary>
+    public static async Task<bool> IsHashOfEmptyAsync(ByteString passwordHash)
+    {
+        string hash = passwordHash.ToStringUtf8();
+        return hash.Split('$') is ["", _, var costText, ..] && int.TryParse(costText, CultureInfo.InvariantCulture, out int cost)
+            && cost <= VerifiedCostMax && await Task.Run(() => PasswordAuthenticator.Matches("", hash)).ConfigureAwait(false);
+    }
+
     /// <exception cref="RpcException">The request has no password, or its hash is that of the empty password.</exception>
     public static async Task RequireNotEmptyAsync(string password, string hashedPassword)
     {
@@ -34,11 +46,7 @@ internal static class NewPasswordValidator
                 throw EtcdErrorStatus.PasswordEmpty.ToException();
             return;
         }
-        string hash = AuthDataEditor.DecodeHash(hashedPassword).ToStringUtf8();
-        if (hash.Split('$') is ["", _, var costText, ..] && int.TryParse(costText, CultureInfo.InvariantCulture, out int cost)
-            && cost <= VerifiedCostMax && await Task.Run(() => PasswordAuthenticator.Matches("", hash)).ConfigureAwait(false))
-        {
+        if (await IsHashOfEmptyAsync(AuthDataEditor.DecodeHash(hashedPassword)).ConfigureAwait(false))
             throw EtcdErrorStatus.PasswordHashOfEmpty.ToException();
-        }
     }
 }

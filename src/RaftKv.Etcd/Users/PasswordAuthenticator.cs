@@ -17,7 +17,7 @@ internal sealed class PasswordAuthenticator(AuthStore authStore, IAuthTokenProvi
     public async Task<string> IssueTokenAsync(string name, string password, CancellationToken cancellationToken)
     {
         string hash = FindPasswordHash(authStore.Current, name);
-        bool isCorrect = await VerifyAsync(password, hash, cancellationToken).ConfigureAwait(false);
+        bool isCorrect = !NewPasswordValidator.HashesAsEmpty(password) && await VerifyAsync(password, hash, cancellationToken).ConfigureAwait(false);
         // Users and roles may have changed during the check, and a JWT with their earlier revision would be rejected.
         AuthData data = authStore.Current;
         return isCorrect && FindPasswordHash(data, name) == hash ? tokenProvider.Issue(data, name) : throw EtcdErrorStatus.AuthFailed.ToException();

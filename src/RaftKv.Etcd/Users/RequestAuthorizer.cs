@@ -112,10 +112,7 @@ internal sealed class RequestAuthorizer(
     private async ValueTask CheckLeaseKeysAsync(ServerCallContext context, long leaseId, Kind permission)
     {
         // Skip the lookup for root, because a lease may have many keys.
-        if (leaseId == 0
-            || (accessChecker.IsAuthEnabled
-                ? accessChecker.IsRootOrUserOrHasRole(context, user: null, AuthStore.RootName)
-                : !confidentialKeyGuard.IsClientRestricted(context)))
+        if (leaseId == 0 || accessChecker.HasPermissionForAllKeys(context))
             return;
         // A lagging member may lack a key that was attached through another member. See LaggingFollowerTests.
         if (!_hasPassedBarrier)

@@ -60,7 +60,7 @@ internal sealed class RootLoginMiddleware(
     {
         try
         {
-            return !string.IsNullOrEmpty(token) && tokenProvider.ResolveUser(data, token) is { } name
+            return !string.IsNullOrEmpty(token) && tokenProvider.ResolveUser(data, token) is (var name, IsOutdated: false)
                 && AuthStore.FindUser(data, name)?.Roles.Contains(AuthStore.RootName) == true ? name : null;
         }
         catch (RpcException)

@@ -81,10 +81,10 @@ public sealed class CallerTests
 
         public string Issue(AuthData data, string user) => user;
 
-        public string ResolveUser(AuthData data, string token)
+        public TokenUser? ResolveUser(AuthData data, string token)
         {
             Verifications++;
-            return token;
+            return new(token);
         }
 
         public bool IsAuthenticButExpired(AuthData data, string token) => false;

@@ -71,7 +71,7 @@ public sealed class PasswordTests
     }
 
     [Fact]
-    public async Task Valid_passwords_are_accepted_and_stored_hashes_admit_the_same_passwords_as_before()
+    public async Task Valid_passwords_are_accepted_and_stored_hashes_admit_their_passwords_except_the_empty_one()
     {
         await using TestServer server = await TestServer.StartAsync("--bcrypt-cost=4");
         using GrpcChannel channel = GrpcChannel.ForAddress(server.Url);
@@ -90,9 +90,9 @@ public sealed class PasswordTests
         await using RaftKvClient root = await Accounts.EnableAsync(server);
 
         foreach ((int at, string password) in plain.Index())
-            Assert.NotNull(await LogInAsync(server, $"plain{at}", password));
+            Assert.Equal(password == "", await LogInAsync(server, $"plain{at}", password) is null);
         foreach ((int at, string password) in hashed.Index())
-            Assert.NotNull(await LogInAsync(server, $"hashed{at}", password));
+            Assert.Equal(password == "", await LogInAsync(server, $"hashed{at}", password) is null);
         Assert.NotNull(await LogInAsync(server, "changed", "third"));
         Assert.Null(await LogInAsync(server, "plain1", Longest[1..]));
     }

@@ -65,7 +65,7 @@ internal sealed class SimulatedApi : IAuthTokenProvider
 
     public string Issue(AuthData data, string user) => user;
 
-    public string ResolveUser(AuthData data, string token) => token;
+    public TokenUser? ResolveUser(AuthData data, string token) => new(token);
 
     public bool IsAuthenticButExpired(AuthData data, string token) => false;
 
