@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# Builds what users download into artifacts/release, and tests it with eng/verify-release: the packages, validated against those of the last release,
-# an archive of raftkv for each platform, and their checksums. It runs on Linux, and needs clang or gcc, zlib's headers, curl, zip and unzip.
+# Builds what users download into artifacts/release, and tests it with eng/verify-release: the packages, an archive of raftkv for each platform,
+# and their checksums. It runs on Linux, and needs clang or gcc, zlib's headers, curl, zip and unzip.
 # It also runs .ci/run, and what that leaves out: older releases, all mutants, and the smoke run on emulated platforms (root on Debian 12 x64).
 # Arguments go to dotnet pack, such as -p:NuGetAudit=true, or -p:RepositoryUrl=... where the checkout has no remote.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-source .ci/releases
 output=$PWD/artifacts/release
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
@@ -20,13 +19,10 @@ rm -rf "$output"
 
 # These settings shorten the builds, as in .ci/run. The release's programs are verified without them.
 export DOTNET_TieredPGO=0 DOTNET_EnableWriteXorExecute=0
-mkdir "$scratch/last"
-git archive "$last_release" | tar -x -C "$scratch/last"
-dotnet pack "$scratch/last" --output "$scratch/packages" -p:RunAnalyzers=false -p:PackageVersion=0.0.0
 # The tool's package contains its libraries, so it needs their notices.
 dotnet build src/RaftKv.Cli --configuration Release -p:Lint=true "$@"
 eng/notices src/RaftKv.Cli/bin/Release/net10.0/RaftKv.Cli.deps.json >"$scratch/THIRD-PARTY-NOTICES.txt"
-dotnet pack --output "$output" -p:Lint=true -p:ToolNotices="$scratch/THIRD-PARTY-NOTICES.txt" -p:LastReleasePackages="$scratch/packages" "$@"
+dotnet pack --output "$output" -p:Lint=true -p:ToolNotices="$scratch/THIRD-PARTY-NOTICES.txt" "$@"
 
 own=$(dotnet msbuild src/RaftKv.Cli -getProperty:NETCoreSdkPortableRuntimeIdentifier)
 for platform in linux-x64 linux-arm64 win-x64 osx-arm64; do

@@ -94,7 +94,8 @@ public sealed class ReleasedCallTests
             }
             {{extensions}}
             """);
-        CSharpCompilation compilation = CSharpCompilation.Create("Calls", [program], SnippetTests.Platform, new(OutputKind.DynamicallyLinkedLibrary));
+        CSharpCompilation compilation =
+            CSharpCompilation.Create("Calls", [program], DocumentedProgram.Platform, new(OutputKind.DynamicallyLinkedLibrary));
         SemanticModel model = compilation.GetSemanticModel(program);
         return [.. program.GetRoot().DescendantNodes().OfType<InvocationExpressionSyntax>().Select(call =>
             model.GetSymbolInfo(call).Symbol is IMethodSymbol method && call.ArgumentList.Arguments.All(argument => Converts(model, argument))

@@ -21,7 +21,6 @@ public sealed class TestProjectTests
         ("RaftKv.Mutants.Tests", "RaftKv.Node.Tests/Support/BottleneckModel.cs", MutatedCopy),
         ("Behavior", "RaftKv.Released.Tests/LibraryContext.cs", OldReleases),
         ("Behavior", "Released/Writer/", OldReleases),
-        ("Consumer", "Released/Writer/", OldReleases),
         ("RaftKv.Released.Tests", "Released/Writer/", "The tests read a release's data with the types that wrote it."),
         ("RaftKv.Client.Tests", "RaftKv.SqliteLog.Tests/Support/SqliteCluster.cs", "A support project would pass SQLite on to all its users."),
         ("RaftKv.Site.Tests", "RaftKv.Console.Tests/Browser.cs", "A support project would pass Playwright on to all its users."),
