@@ -8,6 +8,8 @@ namespace RaftKv;
 /// <summary>Certificate handling that is shared by TLS between members and TLS for clients.</summary>
 internal static class CertificateUtilities
 {
+    private const string AnyUsageOid = "2.5.29.37.0";
+
     private static readonly Dictionary<string, string> _unsupportedKeyAlgorithms = new() { ["1.3.101.112"] = "Ed25519", ["1.3.101.113"] = "Ed448" };
 
     /// <summary>Returns a hash that changes whenever the content of one of the files changes.</summary>
@@ -103,31 +105,54 @@ internal static class CertificateUtilities
     {
         if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNotAvailable) || certificate is not X509Certificate2 peerCertificate)
             return "it presented no certificate";
-        if (!errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors))
-            return null;
-        X509ChainStatusFlags flags = chain is null ? X509ChainStatusFlags.PartialChain : GetChainErrors(chain);
-        return flags == X509ChainStatusFlags.NoError ? null : DescribeChainErrors(peerCertificate, chain, flags);
+        if (chain is null)
+            return DescribeChainErrors(peerCertificate, chain, X509ChainStatusFlags.PartialChain);
+        X509ChainStatusFlags flags =
+            errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors) ? GetChainErrors(chain) : X509ChainStatusFlags.NoError;
+        if (flags == X509ChainStatusFlags.NotValidForUsage && AllowsRequiredUsage(chain))
+            flags = GetChainErrorsWithoutRequiredUsage(chain);
+        return flags == X509ChainStatusFlags.NoError ? FindWeakSignatureError(chain) : DescribeChainErrors(peerCertificate, chain, flags);
     }
+
+    // Returns the index of the first trusted certificate, or -1.
+    private static int FindTrustAnchor(X509Chain chain) => chain.ChainElements.ToList().FindIndex(element =>
+        chain.ChainPolicy.CustomTrustStore.Any(trusted => trusted.RawDataMemory.Span.SequenceEqual(element.Certificate.RawDataMemory.Span)));
 
     // .NET trusts a chain only if it ends in a root, but users also configure an intermediate CA as trusted. Errors above the trusted certificate are
     // ignored.
     private static X509ChainStatusFlags GetChainErrors(X509Chain chain)
     {
         const X509ChainStatusFlags MissingRootFlags = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
-        X509ChainStatusFlags flags = X509ChainStatusFlags.NoError;
-        for (int index = 0; index < chain.ChainElements.Count; index++)
-        {
-            X509ChainElement element = chain.ChainElements[index];
-            flags |= CombineFlags(element.ChainElementStatus);
-            if (!chain.ChainPolicy.CustomTrustStore.Any(trusted => trusted.RawDataMemory.Span.SequenceEqual(element.Certificate.RawDataMemory.Span)))
-                continue;
-            // Also include the errors that are reported only for the chain as a whole.
-            X509ChainStatusFlags errorsAboveAnchor = CombineFlags(
-                chain.ChainElements.Skip(index + 1).SelectMany(issuerElement => issuerElement.ChainElementStatus));
-            return (flags | (CombineFlags(chain.ChainStatus) & ~errorsAboveAnchor)) & ~MissingRootFlags;
-        }
-        return flags | X509ChainStatusFlags.PartialChain;
+        int trustedCount = FindTrustAnchor(chain) + 1;
+        if (trustedCount == 0)
+            return X509ChainStatusFlags.PartialChain;
+        X509ChainStatusFlags errors = CombineFlags(chain.ChainElements.Take(trustedCount).SelectMany(static item => item.ChainElementStatus));
+        X509ChainStatusFlags errorsAbove = CombineFlags(chain.ChainElements.Skip(trustedCount).SelectMany(static item => item.ChainElementStatus));
+        // Also include the errors that are reported only for the chain as a whole.
+        return (errors | (CombineFlags(chain.ChainStatus) & ~errorsAbove)) & ~MissingRootFlags;
     }
+
+    // As in Go, anyExtendedKeyUsage stands for every usage (RFC 5280, section 4.2.1.12). .NET does not accept it.
+    private static bool AllowsRequiredUsage(X509Chain chain) => chain.ChainPolicy.ApplicationPolicy is [var requiredUsage]
+        && chain.ChainElements.Take(FindTrustAnchor(chain) + 1)
+            .SelectMany(static element => element.Certificate.Extensions.OfType<X509EnhancedKeyUsageExtension>())
+            .All(extension => extension.EnhancedKeyUsages.Cast<Oid>().Any(usage => usage.Value == requiredUsage.Value || usage.Value == AnyUsageOid));
+
+    // NotValidForUsage also reports an issuer whose key may not sign certificates, so the flag cannot just be cleared.
+    private static X509ChainStatusFlags GetChainErrorsWithoutRequiredUsage(X509Chain chain)
+    {
+        using X509Chain rebuilt = new() { ChainPolicy = CreateTrustPolicy(chain.ChainPolicy.CustomTrustStore) };
+        rebuilt.ChainPolicy.ExtraStore.AddRange(chain.ChainElements.Select(static element => element.Certificate).ToArray());
+        rebuilt.Build(chain.ChainElements[0].Certificate);
+        // The dates were checked with the first chain, by its owner's clock.
+        return GetChainErrors(rebuilt) & ~X509ChainStatusFlags.NotTimeValid;
+    }
+
+    // The trusted certificate's own signature does not matter, because it is trusted for being in the CA file.
+    private static string? FindWeakSignatureError(X509Chain chain) => chain.ChainElements.Take(FindTrustAnchor(chain))
+        .Select(static element => WeakSignatureDetector.FindWeakHash(element.Certificate)).OfType<string>()
+        .Select(static hash => $"its certificate, or one in its chain, is signed with {hash}, which can be forged; reissue it with SHA-256")
+        .FirstOrDefault();
 
     private static X509ChainStatusFlags CombineFlags(IEnumerable<X509ChainStatus> statuses) =>
         statuses.Aggregate(X509ChainStatusFlags.NoError, static (all, status) => all | status.Status);

@@ -10,10 +10,11 @@ internal sealed record RevocableCertificate(string SerialNumber, string Issuer, 
 {
     private const string SubjectKeyIdentifierOid = "2.5.29.14";
 
-    /// <summary>Describes a chain's certificates. The root is left out, because an authority's list covers only those that it issued.</summary>
+    /// <summary>Describes a chain's certificates. A root is left out, because an authority's list covers only those that it issued.</summary>
+    /// <remarks>The last certificate is not always a root: a CA file may hold an intermediate alone.</remarks>
     public static RevocableCertificate[] ListChain(IReadOnlyList<X509Certificate2> chain) =>
     [
-        .. chain.Take(Math.Max(1, chain.Count - 1)).Select((certificate, index) =>
+        .. chain.SkipLast(chain is [_, .., var last] && last.SubjectName.Name == last.IssuerName.Name ? 1 : 0).Select((certificate, index) =>
             new RevocableCertificate(certificate.SerialNumber, certificate.IssuerName.Name, ReadKeyId(chain.ElementAtOrDefault(index + 1)))),
     ];
 

@@ -16,9 +16,11 @@ internal sealed class CertificateChain
     /// <param name="isExpired">Whether it has expired.</param>
     /// <param name="onlyServes">Whether it is valid only for server authentication.</param>
     /// <param name="key">A public key to use instead of its own.</param>
+    /// <param name="extensions">Further extensions.</param>
+    /// <param name="isSignedWithSha1">Whether its issuer signs it with SHA-1.</param>
     public CertificateChain(
         string name, CertificateChain? issuer = null, bool isAuthority = false, bool isExpired = false, bool onlyServes = false,
-        PublicKey? key = null)
+        PublicKey? key = null, X509Extension[]? extensions = null, bool isSignedWithSha1 = false)
     {
         Requires.Tls();
         (_key, _issuer) = (ECDsa.Create(ECCurve.NamedCurves.nistP256), issuer);
@@ -26,14 +28,23 @@ internal sealed class CertificateChain
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(isAuthority, false, 0, true));
         if (onlyServes)
             request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.1")], false));
+        Array.ForEach(extensions ?? [], request.CertificateExtensions.Add);
         SubjectAlternativeNameBuilder names = new();
         names.AddIpAddress(IPAddress.Loopback);
         request.CertificateExtensions.Add(names.Build());
         DateTimeOffset now = DateTimeOffset.UtcNow;
+        ECDsa issuerKey = (issuer ?? this)._key;
+        X509SignatureGenerator signer = isSignedWithSha1
+            ? new CustomSigner(
+                "300906072A8648CE3D0401", data => issuerKey.SignData(data, HashAlgorithmName.SHA1, DSASignatureFormat.Rfc3279DerSequence))
+            : X509SignatureGenerator.CreateForECDsa(issuerKey);
         Certificate = request.Create(
-            issuer?.Certificate.SubjectName ?? request.SubjectName, X509SignatureGenerator.CreateForECDsa((issuer ?? this)._key), now.AddDays(-2),
-            now.AddDays(isExpired ? -1 : 2), RandomNumberGenerator.GetBytes(8));
+            issuer?.Certificate.SubjectName ?? request.SubjectName, signer, now.AddDays(-2), now.AddDays(isExpired ? -1 : 2),
+            RandomNumberGenerator.GetBytes(8));
     }
+
+    /// <summary>The extended key usage <c>anyExtendedKeyUsage</c> alone.</summary>
+    public static X509Extension AnyUsage => new X509EnhancedKeyUsageExtension([new Oid("2.5.29.37.0")], false);
 
     /// <summary>Without its key.</summary>
     public X509Certificate2 Certificate { get; }
@@ -50,5 +61,13 @@ internal sealed class CertificateChain
         File.WriteAllText($"{path}.crt", all.ExportCertificatePems());
         File.WriteAllText($"{path}.key", _key.ExportPkcs8PrivateKeyPem());
         return path;
+    }
+
+    /// <summary>Returns a revocation list of this authority, in DER.</summary>
+    public byte[] Revoke(params CertificateChain[] revoked)
+    {
+        CertificateRevocationListBuilder list = new();
+        Array.ForEach(revoked, item => list.AddEntry(item.Certificate));
+        return list.Build(WithKey, 1, DateTimeOffset.UtcNow.AddDays(2), HashAlgorithmName.SHA256);
     }
 }
