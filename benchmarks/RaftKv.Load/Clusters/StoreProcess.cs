@@ -11,9 +11,10 @@ using RaftKv.Raft;
 namespace RaftKv.Load.Clusters;
 
 /// <summary>An application with an embedded store and default options, in its own process. It measures its own calls when it is asked to.</summary>
-internal sealed class StoreProcess(int id, string members, string directory, bool usesHttpPort) : IDisposable
+internal sealed class StoreProcess(int id, string members, string directory, bool usesHttpPort, bool hasSecret) : IDisposable
 {
     private const string Command = "as-store";
+    private const string Secret = "the secret of a benchmark";
 
     private Process _process = null!;
 
@@ -27,10 +28,11 @@ internal sealed class StoreProcess(int id, string members, string directory, boo
     }
 
     /// <summary>Starts three that form a cluster.</summary>
-    public static StoreProcess[] StartCluster(string directory, bool usesHttpPort = false)
+    public static StoreProcess[] StartCluster(string directory, bool usesHttpPort = false, bool hasSecret = false)
     {
         string members = string.Join(',', Loopback.FreePorts(3).Index().Select(port => $"{port.Index + 1}=127.0.0.1:{port.Item}"));
-        StoreProcess[] all = [.. Enumerable.Range(1, 3).Select(id => new StoreProcess(id, members, Path.Combine(directory, $"{id}"), usesHttpPort))];
+        StoreProcess[] all =
+            [.. Enumerable.Range(1, 3).Select(id => new StoreProcess(id, members, Path.Combine(directory, $"{id}"), usesHttpPort, hasSecret))];
         Array.ForEach(all, member => member.Start());
         return all;
     }
@@ -42,20 +44,23 @@ internal sealed class StoreProcess(int id, string members, string directory, boo
     /// <summary>If the arguments ask for such an application, runs it until its input ends.</summary>
     public static async Task<bool> RunAsChildAsync(string[] args)
     {
-        if (args is not [Command, var number, var members, var directory, var usesHttpPort])
+        if (args is not [Command, var number, var members, var directory, var usesHttpPort, var hasSecret])
             return false;
         NodeId id = new(int.Parse(number, null));
         IReadOnlyDictionary<NodeId, EndPoint> addresses = MemberEndPoint.ParseMembers(members);
         await using KeyValueStore store = bool.Parse(usesHttpPort)
             ? await HostAsync(id, members, directory, addresses[id])
-            : await KeyValueStore.OpenAsync(
-                new KeyValueStoreOptions { NodeId = id, Members = addresses, DataDirectory = directory, Listen = (IPEndPoint)addresses[id] });
+            : await KeyValueStore.OpenAsync(new KeyValueStoreOptions
+            {
+                NodeId = id, Members = addresses, DataDirectory = directory, Listen = (IPEndPoint)addresses[id],
+                SharedSecret = bool.Parse(hasSecret) ? Secret : null,
+            });
         while (await Console.In.ReadLineAsync() is { } line && line.Split(' ') is [var verb, .. var numbers])
             Console.WriteLine(JsonSerializer.Serialize(await RespondAsync(store, verb, Array.ConvertAll(numbers, int.Parse))));
         return true;
     }
 
-    public void Start() => _process = ChildProcess.Start(Command, $"{id}", members, directory, $"{usesHttpPort}");
+    public void Start() => _process = ChildProcess.Start(Command, $"{id}", members, directory, $"{usesHttpPort}", $"{hasSecret}");
 
     public Task FillAsync(int keys, int valueBytes) => QueryAsync($"fill {keys} {valueBytes}");
 
@@ -87,7 +92,7 @@ internal sealed class StoreProcess(int id, string members, string directory, boo
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         builder.AddRaftKv(options => (options.NodeId, options.Members, options.DataDirectory, options.SharedSecret) =
-            (id.Value, members, directory, "the secret of a benchmark")).UseHttpPort();
+            (id.Value, members, directory, Secret)).UseHttpPort();
         WebApplication application = builder.Build();
         application.Urls.Add($"http://{address}");
         await application.StartAsync();
