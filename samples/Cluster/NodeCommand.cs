@@ -16,7 +16,7 @@ internal static class NodeCommand
         id.CustomParser = CommandLineTypes.Number("--id", 1, 1_000_000);
         Option<string> cluster = new("--cluster") { Description = "The cluster's name.", DefaultValueFactory = _ => "sample" };
         Option<string> data = new("--data") { Description = "This member's data directory.", Required = true };
-        Option<IPEndPoint> raft = new("--raft") { Description = "This member's peer address." };
+        Option<IPEndPoint> raft = new("--raft") { Description = "This member's peer address; beyond loopback, it needs --certificates." };
         raft.CustomParser = CommandLineTypes.Address("--raft");
         Option<IPEndPoint> control = new("--control") { Description = "The address of the control API; port 0 selects a free port." };
         control.CustomParser = CommandLineTypes.Address("--control");

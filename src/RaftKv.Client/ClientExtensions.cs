@@ -75,6 +75,9 @@ public static class ClientExtensions
         }
         if (setting.GetChildren().Any())
             return $"{setting.Path} is a section or an array, but must be a single value.";
+        string[] tlsSettings = [nameof(options.TrustedCaFile), nameof(options.CertificateFile)];
+        if (value is "" && tlsSettings.Contains(setting.Key, StringComparer.OrdinalIgnoreCase))
+            options.BlankTlsSetting = setting.Path;
         // Templates write an empty value for a setting that is not used. A password may be empty.
         bool isPassword = setting.Key.Equals(nameof(options.Password), StringComparison.OrdinalIgnoreCase);
         if (value is null || (value.Length == 0 && !isPassword))

@@ -75,6 +75,9 @@ public sealed class RaftKvClientOptions
     /// <summary>The operation that all calls of this client are part of, for the servers' audit trail.</summary>
     internal string? CommandNameForAudit { get; set; }
 
+    /// <summary>The configuration key of a TLS file that has an empty value, as an unset variable leaves it; otherwise null.</summary>
+    internal string? BlankTlsSetting { get; set; }
+
     internal RaftKvClientOptions Copy() => (RaftKvClientOptions)MemberwiseClone();
 
     internal IEnumerable<string> GetValidationErrors()
@@ -120,6 +123,10 @@ public sealed class RaftKvClientOptions
                 errors.Add(
                     $"The endpoint '{part[(part.LastIndexOf('@') + 1)..].Split('=')[0]}' is not a valid address. "
                     + "Write host:port, http://host:port or https://host:port.");
+            else if (BlankTlsSetting is not null && User is not null && url != part && address.Scheme == "http")
+                errors.Add(
+                    $"{BlankTlsSetting} is empty, so the password would be sent to {part} without TLS. Set it, or write the endpoint with "
+                    + "https:// or http://.");
             else
                 addresses.Add(HasPort(url) ? address : new UriBuilder(address) { Port = 2379 }.Uri);
         }

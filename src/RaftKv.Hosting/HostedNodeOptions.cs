@@ -80,6 +80,9 @@ public sealed class HostedNodeOptions
     /// <inheritdoc cref="RaftNodeOptions.PreviousSharedSecret"/>
     public string? PreviousSharedSecret { get; set; }
 
+    /// <inheritdoc cref="RaftNodeOptions.AllowsUnauthenticatedMembers"/>
+    public bool AllowsUnauthenticatedMembers { get; set; }
+
     /// <inheritdoc cref="RaftKvOptions.CertificateFile"/>
     public string? CertificateFile { get; set; }
 

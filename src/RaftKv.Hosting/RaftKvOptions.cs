@@ -99,6 +99,9 @@ public sealed class RaftKvOptions
     /// <inheritdoc cref="KeyValueStoreOptions.PreviousSharedSecret"/>
     public string? PreviousSharedSecret { get; set; }
 
+    /// <inheritdoc cref="KeyValueStoreOptions.AllowsUnauthenticatedMembers"/>
+    public bool AllowsUnauthenticatedMembers { get; set; }
+
     /// <summary>A PEM file with this member's certificate, for TLS between members. It is reloaded when it changes.</summary>
     /// <value>
     /// Default null, for no certificate. If it is set, <see cref="CertificateKeyFile"/> and <see cref="TrustedRootsFile"/> are required.
@@ -249,6 +252,9 @@ public sealed class RaftKvOptions
 
     /// <summary>The folder that contains the default data directories.</summary>
     internal string DefaultDirectoryParent { get; init; } = "data";
+
+    /// <summary>Whether the configuration has an empty value for <see cref="BackupEncryptionKey"/>, as an unset variable leaves it.</summary>
+    internal bool HasBlankBackupKey { get; set; }
 
     /// <summary>One error message for each configuration value that could not be read.</summary>
     internal List<string> ParseErrors { get; } = [];

@@ -138,7 +138,7 @@ public static class ClusterRecovery
     /// </exception>
     public static void Found(RaftNodeOptions options, IReadOnlyCollection<FoundedGroup> groups)
     {
-        NodeOptionsValidator.ThrowIfInvalid(options);
+        NodeOptionsValidator.ThrowIfInvalid(options, isOffline: true);
         ArgumentNullException.ThrowIfNull(groups);
         if (groups.Count == 0)
             throw InvalidOptionsError("At least one group is required to bootstrap a cluster from existing state.");

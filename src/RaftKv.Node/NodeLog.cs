@@ -182,14 +182,8 @@ internal static partial class NodeLog
         + "copied: {Reason}. Start the group and let it write a checkpoint, or call ForgetGroupAsync if it is no longer needed")]
     public static partial void LogRetained(ILogger logger, NodeId node, long bytes, string groups, string reason);
 
-    [LoggerMessage(28, LogLevel.Warning,
-        "Node {Node} listens on {Address} with neither certificates nor a shared secret: any client that reaches it can act as a member")]
-    public static partial void OpenToAnybody(ILogger logger, NodeId node, EndPoint address);
-
-    [LoggerMessage(29, LogLevel.Warning,
-        "Node {Node} uses OpenTransport, so SharedSecret and Certificates do not protect its traffic. The transport must authenticate and encrypt, "
-        + "or you can implement IConnectionProvider instead")]
-    public static partial void CredentialsUnused(ILogger logger, NodeId node);
+    [LoggerMessage(28, LogLevel.Warning, "Node {Node} does not authenticate members, so any client that reaches it can act as one: {Reason}")]
+    public static partial void OpenToAnybody(ILogger logger, NodeId node, string reason);
 
     [LoggerMessage(20, LogLevel.Information, "Node {Node} sends to member {Peer} at {Address}")]
     public static partial void PeerConnected(ILogger logger, NodeId node, NodeId peer, string address);

@@ -15,11 +15,13 @@ internal static class NodeOptionsValidator
     private const int SecretLengthMin = 16;
 
     /// <summary>Throws an exception that lists all mistakes, if there are any.</summary>
+    /// <param name="options">The options.</param>
+    /// <param name="isOffline">Whether the caller only writes a directory. It accepts no connections, and so needs no credentials.</param>
     /// <exception cref="RaftKvException">At least one option is wrong; the message has one sentence for each.</exception>
-    public static void ThrowIfInvalid(RaftNodeOptions options)
+    public static void ThrowIfInvalid(RaftNodeOptions options, bool isOffline = false)
     {
         ArgumentNullException.ThrowIfNull(options);
-        IReadOnlyList<string> errors = FindErrors(options);
+        IReadOnlyList<string> errors = FindErrors(options, isOffline);
         if (errors.Count > 0)
         {
             throw new RaftKvException(string.Join(' ', errors), WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
@@ -27,10 +29,11 @@ internal static class NodeOptionsValidator
     }
 
     /// <summary>One sentence for each mistake.</summary>
-    public static IReadOnlyList<string> FindErrors(RaftNodeOptions options) =>
+    public static IReadOnlyList<string> FindErrors(RaftNodeOptions options, bool isOffline = false) =>
         [.. options.ConfigurationErrors, .. IdentityErrors(options), .. NetworkOptionErrors(options), .. AddressErrors(options),
             .. DiscoveryOptionErrors(options),
-            .. OptionsPropertyTable<RaftNodeOptions>.FindErrors(options), .. TimingErrors(options), .. LimitErrors(options)];
+            .. OptionsPropertyTable<RaftNodeOptions>.FindErrors(options), .. TimingErrors(options), .. LimitErrors(options),
+            .. SecretErrors(options, isOffline)];
 
     /// <summary>Whether a text is a valid cluster name.</summary>
     public static bool IsValidClusterId(string? text) =>
@@ -119,14 +122,20 @@ internal static class NodeOptionsValidator
         }
         if (options.Members.Count > 1 && !acceptsConnections)
             yield return "A node with other members needs Listen or ListenSocket, so that they can reach it.";
-        if (options.SharedSecret is { Length: < SecretLengthMin })
-            yield return $"SharedSecret must have {SecretLengthMin} characters or more, or be left out.";
-        if (options.PreviousSharedSecret is { } previousSecret && (options.SharedSecret is null || previousSecret.Length < SecretLengthMin))
-            yield return $"PreviousSharedSecret needs SharedSecret, and must have {SecretLengthMin} characters or more.";
         if (options.AlsoListen is not [] && (options.AlsoListen is null || (options.Listen is null && options.ListenSocket is null)))
             yield return "AlsoListen needs Listen or ListenSocket, and must not be null.";
         if (options.TimeProvider is null)
             yield return "TimeProvider must not be null.";
+    }
+
+    private static IEnumerable<string> SecretErrors(RaftNodeOptions options, bool isOffline)
+    {
+        if (options.SharedSecret is { Length: < SecretLengthMin })
+            yield return $"SharedSecret must have {SecretLengthMin} characters or more. Generate a secret with 'openssl rand -hex 32'.";
+        else if (options.PreviousSharedSecret is { } previousSecret && (options.SharedSecret is null || previousSecret.Length < SecretLengthMin))
+            yield return $"PreviousSharedSecret needs SharedSecret, and must have {SecretLengthMin} characters or more.";
+        else if (!isOffline && MemberAccessValidator.FindError(options) is { } accessError)
+            yield return accessError;
     }
 
     // Rejects member addresses such as 0.0.0.0, which is only for listening. A member that dials it reaches its own machine.
@@ -180,8 +189,6 @@ internal static class NodeOptionsValidator
                 + $"leave {conflictingOption} out.";
 
         IPEndPoint? listenAddress = options.Listen ?? ListenSocketEndPoint(options);
-        bool isLoopbackOnly = options.Connections is null && (listenAddress is null || IPAddress.IsLoopback(listenAddress.Address))
-            && options.ParsedPeers?.AreAllLoopback != false;
         if (options.Peers is not null && options.ParsedPeers is null)
         {
             yield return $"Peers is '{SecretRedactor.Redact($"{options.Peers}")}', but must be names or addresses with ports, such as "
@@ -189,11 +196,6 @@ internal static class NodeOptionsValidator
         }
         else if (options.Peers is null && listenAddress is null && options.Connections is null)
             yield return "PeerSource needs Listen or ListenSocket, so that the other replicas can reach this one.";
-        else if (!isLoopbackOnly && options.SharedSecret is null && options.Certificates is null)
-        {
-            yield return $"{discoveryOptionName} is not limited to loopback addresses, "
-                + "so any client on the network could join and receive all data: set SharedSecret or certificates.";
-        }
     }
 
     private static string CustomTransportConflict(string option, string replacement) =>

@@ -67,7 +67,6 @@ public sealed class OperatorAccess
             Certificates = usesCredentials ? Certificates : null,
             SharedSecret = usesCredentials ? trimmedSecret : null,
             PreviousSharedSecret = usesCredentials && trimmedSecret != SharedSecret ? SharedSecret : null,
-            RequiresSelfSignedTls = usesCredentials && SharedSecret is not null,
             Seed = 0,
         };
         (PeerConnection? connection, HandshakeRefusal? refusal) = new PeerConnector(options, static () => "")

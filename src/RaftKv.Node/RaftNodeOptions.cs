@@ -73,7 +73,10 @@ public sealed class RaftNodeOptions
     /// <summary>
     /// The address to listen on for other members. Port 0 takes any free port. <c>0.0.0.0</c> and <c>[::]</c> accept both IPv4 and IPv6.
     /// </summary>
-    /// <value>Default null: no socket is opened, which works only for a sole member.</value>
+    /// <value>
+    /// Default null: no socket is opened, which works only for a sole member. An address other than loopback needs <see cref="SharedSecret"/> or
+    /// <see cref="Certificates"/>.
+    /// </value>
     public IPEndPoint? Listen { get; init; }
 
     /// <summary>Additional addresses to listen on. Needs <see cref="Listen"/> or <see cref="ListenSocket"/>.</summary>
@@ -296,16 +299,29 @@ public sealed class RaftNodeOptions
     /// A secret that authenticates members, with or without <see cref="Certificates"/>. It is never sent or logged: both sides prove that they know
     /// it before anything else is read.
     /// </summary>
-    /// <value>Default null: none. At least 16 characters; use 32 random ones. Members with another secret are rejected.</value>
+    /// <value>
+    /// Default null: none. At least 16 characters; generate it with <c>openssl rand -hex 32</c>. Members with another secret are rejected.
+    /// </value>
     /// <remarks>
-    /// It keeps unauthenticated clients out. With <see cref="Peers"/>, it also enables TLS. With <see cref="Members"/> and no certificates, traffic
-    /// can be read and changed in transit.
+    /// All traffic then uses TLS. A member that accepts connections beyond loopback does not start without a secret or certificates. A placeholder,
+    /// such as an unexpanded <c>${NAME}</c>, counts as no secret.
     /// </remarks>
     public string? SharedSecret { get; init; }
 
     /// <summary>The previous value of <see cref="SharedSecret"/>, so that members that still have it can connect during a rotation.</summary>
     /// <value>Default null. Restart the members one by one with both secrets, and then again without this one.</value>
     public string? PreviousSharedSecret { get; init; }
+
+    /// <summary>
+    /// Whether this member may accept connections beyond loopback without a secret or certificates. Any client that reaches it can then join the
+    /// cluster, and read and change all data.
+    /// </summary>
+    /// <value>Default false: such a member does not start.</value>
+    /// <remarks>
+    /// Set it only if something else authenticates and encrypts the members' connections, such as a service mesh, or while you rotate away from a
+    /// placeholder secret. A secret or certificates that you set are still required from every peer.
+    /// </remarks>
+    public bool AllowsUnauthenticatedMembers { get; init; }
 
     /// <summary>The minimum rate at which log entries may be read for lagging members, across all groups.</summary>
     /// <value>Bytes per second; default 32 MiB; 0 for no limit.</value>
@@ -342,16 +358,17 @@ public sealed class RaftNodeOptions
     /// </summary>
     /// <value>Default null: TCP at <see cref="Listen"/>, and none for a sole member that does not listen.</value>
     /// <remarks>
-    /// The transport must authenticate the members itself, and cannot be combined with <see cref="Peers"/> or <see cref="JoinThrough"/>.
-    /// <see cref="Connections"/> has neither limit.
+    /// The transport must authenticate the members and encrypt their traffic itself. It cannot be combined with <see cref="SharedSecret"/>,
+    /// <see cref="Certificates"/>, <see cref="Peers"/> or <see cref="JoinThrough"/>. <see cref="Connections"/> has none of these limits.
     /// </remarks>
     public Func<TransportSetup, ITransport>? OpenTransport { get; init; }
 
     /// <summary>Provides the streams between members, instead of TCP at <see cref="Listen"/>. Everything else works as over TCP.</summary>
     /// <value>Default null: TCP. The node does not dispose of it. With <see cref="JoinThrough"/> it needs <see cref="Address"/>.</value>
     /// <remarks>
-    /// A <see cref="SharedSecret"/> enables TLS within the streams. Without it or <see cref="Certificates"/>, any client that the provider accepts
-    /// can act as a member. The streams run on the thread pool, so this member is unreachable while the pool is blocked.
+    /// It needs <see cref="SharedSecret"/> or <see cref="Certificates"/>, which enable TLS within the streams. If the provider authenticates its
+    /// peers, set <see cref="AllowsUnauthenticatedMembers"/> instead. The streams run on the thread pool, so this member is unreachable while the
+    /// pool is blocked.
     /// </remarks>
     public IConnectionProvider? Connections { get; init; }
 

@@ -241,6 +241,9 @@ public sealed class KeyValueStoreOptions
     /// <inheritdoc cref="RaftNodeOptions.PreviousSharedSecret"/>
     public string? PreviousSharedSecret { get; init; }
 
+    /// <inheritdoc cref="RaftNodeOptions.AllowsUnauthenticatedMembers"/>
+    public bool AllowsUnauthenticatedMembers { get; init; }
+
     /// <inheritdoc cref="RaftNodeOptions.AlsoListen"/>
     public IReadOnlyList<IPEndPoint> AlsoListen { get; init; } = NodeDefaults.AlsoListen;
 
@@ -463,6 +466,6 @@ public sealed class KeyValueStoreOptions
     /// <summary>Returns one message for each invalid option of the key-value layer. The node validates its own options.</summary>
     internal IEnumerable<string> Validate() => _sectionParser.Errors.Concat(Backup?.ValidationErrors() ?? []).Concat(Restore?.Validate() ?? [])
         .Concat(OptionsPropertyTable<KeyValueStoreOptions>.FindErrors(this))
-        .Append(BackupKeyRing.GetValidationError(nameof(BackupEncryptionKey), BackupEncryptionKey))
+        .Append(BackupKeyRing.GetValidationError(nameof(BackupEncryptionKey), BackupEncryptionKey, encrypts: Backup is not null))
         .Append(BackupKeyRing.GetValidationError(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)).OfType<string>();
 }

@@ -30,4 +30,23 @@ public sealed class ClientPathTests
 
         Assert.Null(Record.Exception(host.Services.GetRequiredService<RaftKvClient>));
     }
+
+    [Theory]
+    [InlineData("127.0.0.1:1", true)]
+    [InlineData("http://127.0.0.1:1", false)]
+    [InlineData("https://127.0.0.1:1", false)]
+    public async Task A_blank_CA_file_does_not_send_the_password_without_TLS(string endPoint, bool isRefused)
+    {
+        using TemporaryFolder folder = new();
+        Dictionary<string, string?> settings = new()
+        {
+            ["RaftKv:Client:EndPoints"] = endPoint, ["RaftKv:Client:TrustedCaFile"] = "", ["RaftKv:Client:User"] = "app",
+            ["RaftKv:Client:Password"] = "password",
+        };
+        await using TestHost host = TestHost.Build(folder, settings, static builder => builder.Services.AddRaftKvClient());
+
+        Exception? error = Record.Exception(host.Services.GetRequiredService<RaftKvClient>);
+
+        Assert.Equal(isRefused ? "RaftKv:Client:TrustedCaFile is empty" : null, error?.Message.Split(',')[0]);
+    }
 }

@@ -310,7 +310,7 @@ public sealed class HttpPortTests
         OptionsValidationException refused =
             await Assert.ThrowsAsync<OptionsValidationException>(() => cluster.StartAsync(1, static options => options.SharedSecret = null));
 
-        Assert.Contains("requires SharedSecret or certificates", refused.Message, StringComparison.Ordinal);
+        Assert.Matches("UseHttpPort .* set RaftKv:SharedSecret or certificates", refused.Message);
     }
 
     [Fact]

@@ -135,12 +135,30 @@ public sealed class OptionsTests
         + "db1.example:7001.")]
     [InlineData("CertificateFile=a.pem", "RaftKv:CertificateKeyFile and RaftKv:TrustedRootsFile is missing: TLS needs the certificate, its key and "
         + "the trusted roots.")]
+    [InlineData("Backup:Folder=saved BackupEncryptionKey=", "RaftKv:BackupEncryptionKey is empty, so the backups would not be encrypted. "
+        + "Give it a value, or remove it to save plain backups.")]
     public void Each_configuration_error_names_the_key_and_the_fix(string settings, string output)
     {
         Dictionary<string, string?> pairs = settings.Split(' ').Select(pair => pair.Split('=', 2))
             .ToDictionary(pair => pair[0], pair => (string?)pair[1]);
 
         Assert.Equal(output, Setup(pairs).FindErrors()[0]);
+    }
+
+    [Fact]
+    public void Members_on_several_machines_are_refused_with_blank_credentials_unless_the_risk_is_named()
+    {
+        Dictionary<string, string?> settings = new()
+        {
+            ["Members"] = Trio, ["SharedSecret"] = "", ["PreviousSharedSecret"] = "", ["CertificateFile"] = "", ["CertificateKeyFile"] = "",
+            ["TrustedRootsFile"] = "", ["AllowsUnauthenticatedMembers"] = "", ["BackupEncryptionKey"] = "",
+        };
+
+        Assert.Matches(
+            "^RaftKv:Listen is 0.0.0.0:7001.* set RaftKv:SharedSecret .* set RaftKv:AllowsUnauthenticatedMembers",
+            Assert.Single(Setup(settings, hostName: "orders-1").FindErrors()));
+        settings["AllowsUnauthenticatedMembers"] = "true";
+        Assert.Empty(Setup(settings, hostName: "orders-1").FindErrors());
     }
 
     [Theory]

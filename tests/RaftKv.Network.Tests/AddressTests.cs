@@ -101,7 +101,7 @@ public sealed class AddressTests
         string[] addresses = [.. Enumerable.Range(1, 3).Select(static number => $"127.0.1.{number}:5000")];
         HostProcess[] Start() => [.. addresses.Select(address => host.Start(
             "dotnet", new Deployment(network, "orders").Program, $"--contentRoot={network.Folder}", $"--urls=http://{address}", "--UseHttpPort=true",
-            $"--RaftKv:Peers={string.Join(',', addresses)}", "--RaftKv:SharedSecret=${THE_SECRET_OF_THE_SHOP}"))];
+            $"--RaftKv:Peers={string.Join(',', addresses)}", "--RaftKv:SharedSecret=the secret of the shop's replicas"))];
 
         HostProcess[] first = Start();
         await Task.WhenAll(first.Select(static instance => instance.ReportsAsync("Bootstrapping cluster")));
@@ -117,7 +117,6 @@ public sealed class AddressTests
         // The kernel picks 127.0.0.1 as the source of these connections, so only that address with the listening port is wrong.
         Assert.All(
             first.Concat(second), static instance => Assert.DoesNotMatch(@"127\.0\.0\.1:5000\b|force-new-cluster|waits for \.", instance.Log));
-        Assert.Contains("SharedSecret looks like a placeholder", first[0].Log, StringComparison.Ordinal);
     }
 
     private static Task FollowOneLeaderAsync(HostProcess[] instances) => Until.True(

@@ -10,6 +10,8 @@ namespace RaftKv.Tests;
 /// <summary>Source: <see cref="IConnectionProvider"/>. Members over pipes in memory, which misbehave when they are told to.</summary>
 public sealed class ConnectionProviderTests
 {
+    private const string Secret = "a secret of all replicas";
+
     public enum Fault
     {
         None,
@@ -103,9 +105,11 @@ public sealed class ConnectionProviderTests
 
         string Mistake(KeyValueStoreOptions options) => Assert.Single(options.FindMistakes());
 
-        Assert.Contains("leave Listen", Mistake(new() { DataDirectory = "d", Connections = provider, Listen = location }), StringComparison.Ordinal);
-        Assert.Contains(
-            "needs Address", Mistake(new() { DataDirectory = "d", Connections = provider, JoinThrough = location }), StringComparison.Ordinal);
+        KeyValueStoreOptions listening = new() { DataDirectory = "d", Connections = provider, SharedSecret = Secret, Listen = location };
+        KeyValueStoreOptions joining = new() { DataDirectory = "d", Connections = provider, SharedSecret = Secret, JoinThrough = location };
+
+        Assert.Contains("leave Listen", Mistake(listening), StringComparison.Ordinal);
+        Assert.Contains("needs Address", Mistake(joining), StringComparison.Ordinal);
         Assert.Contains(
             "set SharedSecret", Mistake(new() { DataDirectory = "d", Connections = provider, Peers = $"{location}" }), StringComparison.Ordinal);
     }
@@ -133,7 +137,7 @@ public sealed class ConnectionProviderTests
                     Members = Enumerable.Range(1, 3).ToDictionary(
                         member => new NodeId(member), EndPoint (member) => new DnsEndPoint(host.Replace('#', (char)('0' + member)), member)),
                     Connections = cluster.Providers[id - 1],
-                    SharedSecret = "a secret of all replicas",
+                    SharedSecret = Secret,
                     RequestTimeout = Until.WaitLimit,
                     StopTimeout = TimeSpan.FromSeconds(0.2),
                     LoggerFactory = cluster.Log,

@@ -83,6 +83,7 @@ public sealed class FailoverTests : IAsyncDisposable
                 NodeId = new NodeId(id),
                 Members = MemberEndPoint.ParseMembers("1=member-1:1,2=member-2:2,3=member-3:3"),
                 Connections = port,
+                AllowsUnauthenticatedMembers = true,
                 TimeProvider = time,
                 RequestTimeout = Until.WaitLimit,
                 StopTimeout = TimeSpan.FromSeconds(0.2),

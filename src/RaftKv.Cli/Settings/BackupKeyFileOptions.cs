@@ -16,7 +16,7 @@ internal sealed class BackupKeyFileOptions(IDictionary environmentVariables)
     /// <summary>Reads the server's keys.</summary>
     /// <exception cref="SettingsException">A file cannot be read, or holds no valid key.</exception>
     public static (string? Current, string? Previous) ReadKeys(FlagValues flags) => (
-        ReadKeyFile($"--{CurrentKeyFlag}", flags.GetTextOrNull(CurrentKeyFlag)),
+        ReadKeyFile($"--{CurrentKeyFlag}", flags.GetTextOrNull(CurrentKeyFlag), encrypts: flags.GetTextOrNull("backup-folder") is not null),
         ReadKeyFile($"--{PreviousKeyFlag}", flags.GetTextOrNull(PreviousKeyFlag)));
 
     public Command AddTo(Command command)
@@ -32,13 +32,24 @@ internal sealed class BackupKeyFileOptions(IDictionary environmentVariables)
         ResolveKey(parsed, _currentKeyOption, nameof(KeyValueStoreOptions.BackupEncryptionKey)),
         ResolveKey(parsed, _previousKeyOption, nameof(KeyValueStoreOptions.PreviousBackupEncryptionKey)));
 
-    private static string? ReadKeyFile(string settingName, string? path)
+    /// <summary>Reads the key with which a command encrypts a new backup. Returns null for a plain backup.</summary>
+    /// <inheritdoc cref="ReadKeys(FlagValues)"/>
+    public BackupKey? ReadEncryptionKey(ParseResult parsed)
+    {
+        if (ResolveKey(parsed, _currentKeyOption, nameof(KeyValueStoreOptions.BackupEncryptionKey), encrypts: true) is { } key)
+            return new BackupKey(key);
+        return Array.Find(["RAFTKV_BACKUP_ENCRYPTION_KEY", "RAFTKV_BACKUP_ENCRYPTION_KEY_FILE"], environmentVariables.Contains) is { } blankVariable
+            ? throw new SettingsException(BackupKeyRing.DescribeBlankKey(blankVariable))
+            : null;
+    }
+
+    private static string? ReadKeyFile(string settingName, string? path, bool encrypts = false)
     {
         if (SecretFileValidator.FindError(settingName, path) is { } error)
             throw new SettingsException(error);
         try
         {
-            return path is null ? null : ValidateKey($"The key in {settingName}", File.ReadAllText(path));
+            return path is null ? null : ValidateKey($"The key in {settingName}", File.ReadAllText(path), encrypts);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -46,16 +57,16 @@ internal sealed class BackupKeyFileOptions(IDictionary environmentVariables)
         }
     }
 
-    private static string? ValidateKey(string settingName, string? key) =>
-        BackupKeyRing.GetValidationError(settingName, key) is { } error ? throw new SettingsException(error) : key;
+    private static string? ValidateKey(string settingName, string? key, bool encrypts) =>
+        BackupKeyRing.GetValidationError(settingName, key, encrypts) is { } error ? throw new SettingsException(error) : key;
 
     // Tries the option, this tool's environment variables, and then those of a server and an application, so that it works in their containers.
-    private string? ResolveKey(ParseResult parsed, Option<string?> option, string settingName)
+    private string? ResolveKey(ParseResult parsed, Option<string?> option, string settingName, bool encrypts = false)
     {
         string variableSuffix = option.Name[2..].Replace('-', '_').ToUpperInvariant();
-        string? ReadKeyFromFileVariable(string variable) => ReadKeyFile(variable, ReadEnvironmentVariable(variable));
-        string? ReadKeyFromTextVariable(string variable) => ValidateKey(variable, ReadEnvironmentVariable(variable));
-        return ReadKeyFile(option.Name, parsed.GetValue(option))
+        string? ReadKeyFromFileVariable(string variable) => ReadKeyFile(variable, ReadEnvironmentVariable(variable), encrypts);
+        string? ReadKeyFromTextVariable(string variable) => ValidateKey(variable, ReadEnvironmentVariable(variable), encrypts);
+        return ReadKeyFile(option.Name, parsed.GetValue(option), encrypts)
             ?? ReadKeyFromTextVariable($"RAFTKV_{variableSuffix[..^"_FILE".Length]}") ?? ReadKeyFromFileVariable($"RAFTKV_{variableSuffix}")
             ?? ReadKeyFromFileVariable($"ETCD_{variableSuffix}") ?? ReadKeyFromTextVariable($"RaftKv__{settingName}");
     }

@@ -146,6 +146,8 @@ internal sealed class ServerSettings
         Members = identity.GetInitialAddresses(),
         JoinsExisting = identity.Joined,
         Certificates = certificates,
+        // As in etcd, the default is loopback, and a URL in --listen-peer-urls states how that address is protected.
+        AllowsUnauthenticatedMembers = true,
         TickInterval = ElectionTimeout / new Node.RaftNodeOptions().ElectionTicks,
         RequestTimeout = RequestTimeout ?? TimeSpan.FromSeconds(5) + (2 * ElectionTimeout),
         RequestBytesMax = RequestBytesMax,

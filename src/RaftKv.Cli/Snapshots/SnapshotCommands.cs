@@ -35,7 +35,7 @@ internal static class SnapshotCommands
         {
             string path = parsed.GetValue(fileArgument)!;
             void ReportProgress(long done, long total) => output.ShowProgress("saving", done, total);
-            BackupKey? encryptionKey = keyFileOptions.ReadKeys(parsed).Current;
+            BackupKey? encryptionKey = keyFileOptions.ReadEncryptionKey(parsed);
             async Task WriteBackupAsync(Stream file)
             {
                 await using EncryptingStream? encryptingStream = encryptionKey is null ? null : new(file, encryptionKey);

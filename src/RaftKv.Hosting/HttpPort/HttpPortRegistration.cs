@@ -24,17 +24,9 @@ internal static class HttpPortRegistration
                 0, ServiceDescriptor.Singleton<IStartupFilter>(static provider => provider.GetRequiredService<PeerHttpUpgradeMiddleware>()));
             DeferredStopKestrelWrapper.WrapKestrel(services);
         }
-        optionsBuilder
-            .Configure<PeerHttpUpgradeMiddleware>((options, peerMiddleware) =>
-                setConnections(options, new HttpConnectionProvider(() => toSharedOptions(options), peerMiddleware.GetBoundAddressesAsync)))
-            .Validate(
-                options => IsProtected(toSharedOptions(options)),
-                "UseHttpPort requires SharedSecret or certificates. Without them, any client that reaches the application could join as a member "
-                + "and read all data.");
+        optionsBuilder.Configure<PeerHttpUpgradeMiddleware>((options, peerMiddleware) =>
+            setConnections(options, new HttpConnectionProvider(() => toSharedOptions(options), peerMiddleware.GetBoundAddressesAsync)));
         services.AddSingleton<IHostedService>(provider => new HttpPortLifetimeService(
             getMember(provider), toSharedOptions(provider.GetRequiredService<IOptionsMonitor<TOptions>>().Get(optionsBuilder.Name)), provider));
     }
-
-    private static bool IsProtected(RaftKvOptions options) =>
-        options.InMemory || options.SharedSecret is not null || options.Certificates is not null || !string.IsNullOrEmpty(options.CertificateFile);
 }

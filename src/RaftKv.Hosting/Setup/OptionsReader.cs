@@ -49,6 +49,7 @@ internal static class OptionsReader
     public static void Read(IConfigurationSection section, RaftKvOptions options, Func<string, bool> belongsToOtherComponent, IConfiguration root)
     {
         options.SectionPath = section.Path;
+        options.HasBlankBackupKey = section[nameof(RaftKvOptions.BackupEncryptionKey)] is "";
         foreach (IConfigurationSection setting in section.GetChildren())
         {
             if (OptionsByName.TryGetValue(setting.Key, out SettingDescriptor? option))

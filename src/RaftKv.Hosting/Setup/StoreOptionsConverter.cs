@@ -2,6 +2,7 @@ using System.Net;
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.Logging;
 using RaftKv.Backups;
+using RaftKv.Encryption;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -25,6 +26,8 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     public IReadOnlyList<string> FindErrors(Func<KeyValueStoreOptions, IEnumerable<string>> validate, IEnumerable<string> validKeys)
     {
         _errors.AddRange(FindPathErrors());
+        if (options is { HasBlankBackupKey: true, BackupEncryptionKey: null, Backup: not null })
+            _errors.Add(BackupKeyRing.DescribeBlankKey(ConfigKey(nameof(options.BackupEncryptionKey))));
         if (_errors.Count > 0)
             return _errors;
         KeyValueStoreOptions storeOptions = CreateOptions(null);

@@ -56,9 +56,6 @@ public sealed class TcpTransportOptions
     /// <inheritdoc cref="RaftNodeOptions.PreviousSharedSecret"/>
     public string? PreviousSharedSecret { get; init; }
 
-    /// <summary>Whether the secret enables TLS when there are no certificates. Connections without TLS are then rejected.</summary>
-    internal bool RequiresSelfSignedTls { get; init; }
-
     /// <summary>Additional sockets that are already listening. The transport closes them.</summary>
     internal IReadOnlyList<Socket> AdditionalListeners { get; init; } = [];
 

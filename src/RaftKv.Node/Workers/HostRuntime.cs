@@ -96,10 +96,8 @@ internal sealed class HostRuntime : IHostMetricsSource
             PostTogether = Loop.PostTogether,
         };
         Metrics.RegisterGauges(this);
-        if (options.AlsoListen.Prepend(ListenEndPoint).FirstOrDefault(
-            endPoint => PeerListenSocketFactory.AllowsUnauthenticated(endPoint, options)) is { } unauthenticatedEndPoint)
-            NodeLog.OpenToAnybody(Logger, options.NodeId, unauthenticatedEndPoint);
-        PlaceholderSecretDetector.WarnIfPlaceholder(Logger, options);
+        if (options.AllowsUnauthenticatedMembers && MemberAccessValidator.FindOpenEndpoint(options) is { } openEndpoint)
+            NodeLog.OpenToAnybody(Logger, options.NodeId, openEndpoint);
         if (log.Recovery.TornTail is { } tornTail)
             NodeLog.LogCut(Logger, options.NodeId, tornTail.File, tornTail.Offset, tornTail.Bytes);
         foreach (WalDamage damage in log.Recovery.Damage)
@@ -391,8 +389,6 @@ internal sealed class HostRuntime : IHostMetricsSource
         // The simulator's network models TCP, including its handshake.
         if (options.TestHooks is not null)
             return (IHostTransport)Open(receiver);
-        if (options.SharedSecret is not null || options.Certificates is not null)
-            NodeLog.CredentialsUnused(Logger, options.NodeId);
         CustomTransportOptions adapterOptions = new()
         {
             Self = options.NodeId,
@@ -436,7 +432,6 @@ internal sealed class HostRuntime : IHostMetricsSource
             Certificates = options.Certificates,
             SharedSecret = options.SharedSecret,
             PreviousSharedSecret = options.PreviousSharedSecret,
-            RequiresSelfSignedTls = (options.UsesDiscovery || options.Connections is not null) && options.SharedSecret is not null,
             AdditionalListeners = additionalListeners,
             GetAlternativeAddresses = options.AlternativeAddresses,
             Snapshots = new HostSnapshotSource(WorkThreads, FindGroup),

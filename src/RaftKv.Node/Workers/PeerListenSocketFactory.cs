@@ -7,11 +7,6 @@ namespace RaftKv.Node.Workers;
 /// <summary>Opens the socket on which the other members reach a node.</summary>
 internal static class PeerListenSocketFactory
 {
-    /// <summary>Whether other machines can reach the node at an address without authentication.</summary>
-    public static bool AllowsUnauthenticated(IPEndPoint? address, RaftNodeOptions options) =>
-        address is not null && !IPAddress.IsLoopback(address.Address) && options.SharedSecret is null
-        && options.Certificates?.RequiresTlsAt(address) != true;
-
     /// <summary>Returns a listening socket, or null if the node is configured without one.</summary>
     /// <exception cref="RaftKvException">The address is taken or cannot be bound.</exception>
     public static Socket? Open(RaftNodeOptions options)

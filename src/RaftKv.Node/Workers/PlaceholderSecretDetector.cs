@@ -1,23 +1,18 @@
 using System.Text.RegularExpressions;
-using Microsoft.Extensions.Logging;
-using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Warns if the shared secret looks like a placeholder from a template or a sample.</summary>
+/// <summary>Recognizes secrets and keys that were left over from a template or copied from an example.</summary>
 internal static partial class PlaceholderSecretDetector
 {
     private const int DistinctCharactersMin = 4;
 
-    public static bool IsPlaceholder(string secret) => PlaceholderRegex().IsMatch(secret.Trim()) || secret.Distinct().Count() < DistinctCharactersMin;
+    /// <summary>Whether the text must not protect anything new. Extend this test, and not <see cref="IsPlaceholder"/>.</summary>
+    public static bool IsGuessable(string secret) =>
+        IsPlaceholder(secret) || IsPlaceholder(secret.Trim().Trim('"', '\'')) || EmbeddedPlaceholderRegex().IsMatch(secret);
 
-    public static void WarnIfPlaceholder(ILogger logger, RaftNodeOptions options)
-    {
-        if (options.SharedSecret is { } secret && IsPlaceholder(secret))
-            LooksLikePlaceholder(logger, options.NodeId, nameof(options.SharedSecret));
-        if (options.PreviousSharedSecret is { } previousSecret && IsPlaceholder(previousSecret))
-            LooksLikePlaceholder(logger, options.NodeId, nameof(options.PreviousSharedSecret));
-    }
+    /// <summary>Whether no release has accepted the text as a backup key. Any other text may be needed to decrypt a backup.</summary>
+    public static bool IsPlaceholder(string secret) => PlaceholderRegex().IsMatch(secret.Trim()) || secret.Distinct().Count() < DistinctCharactersMin;
 
     // Matches unexpanded variables of shells, Kubernetes, Helm, Windows and deployment tools, and common placeholder words.
     [GeneratedRegex(
@@ -26,7 +21,10 @@ internal static partial class PlaceholderSecretDetector
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex PlaceholderRegex();
 
-    [LoggerMessage(133, LogLevel.Warning, "Node {Node}: {Setting} looks like a placeholder, and anyone who guesses it can read and change all data. "
-        + "Check that the variable was expanded, and use a random secret such as the output of 'openssl rand -hex 32'")]
-    private static partial void LooksLikePlaceholder(ILogger logger, NodeId node, string setting);
+    // Matches a variable within other text, with digits or of PowerShell, an unresolved reference of Azure App Service, and texts from the manual.
+    [GeneratedRegex(
+        @"\$\{\w{4,}\}|\$\(\w{4,}\)|^\s*\$(env:\w+|(?-i:[A-Z][A-Z0-9]*(_[A-Z0-9]*)+))\s*$|@Microsoft\.KeyVault\("
+        + @"|a secret of 16 characters or more|openssl rand|/dev/urandom",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex EmbeddedPlaceholderRegex();
 }

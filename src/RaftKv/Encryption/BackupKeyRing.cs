@@ -29,7 +29,10 @@ internal sealed class BackupKeyRing
     public bool IsEmpty => _keys.Length == 0;
 
     /// <summary>Validates a configured key. The message never includes the key.</summary>
-    public static string? GetValidationError(string settingName, string? key) => key switch
+    /// <param name="settingName">The name of the setting.</param>
+    /// <param name="key">Its value.</param>
+    /// <param name="encrypts">Whether new backups are saved with the key. A key that only decrypts may be weaker.</param>
+    public static string? GetValidationError(string settingName, string? key, bool encrypts = false) => key switch
     {
         null => null,
         _ when SecretRedactor.IsPath(key) =>
@@ -39,8 +42,15 @@ internal sealed class BackupKeyRing
             $"{settingName} must have {KeyLengthMin} characters or more. Generate a key with 'openssl rand -hex 32'.",
         _ when PlaceholderSecretDetector.IsPlaceholder(key) =>
             $"{settingName} looks like a placeholder. Check that the variable was expanded, or generate a key with 'openssl rand -hex 32'.",
+        _ when encrypts && PlaceholderSecretDetector.IsGuessable(key) =>
+            $"{settingName} looks like a placeholder, so anyone could decrypt new backups. Generate a key with 'openssl rand -hex 32'. "
+            + "If backups were saved with the placeholder, keep it as the previous key.",
         _ => null,
     };
+
+    /// <summary>Describes a setting for the key that is present but empty, as an unset variable leaves it.</summary>
+    public static string DescribeBlankKey(string settingName) =>
+        $"{settingName} is empty, so the backups would not be encrypted. Give it a value, or remove it to save plain backups.";
 
     public BackupKey? Find(long id) => Array.Find(_keys, key => key.Id == id);
 

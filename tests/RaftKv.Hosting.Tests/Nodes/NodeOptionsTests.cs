@@ -42,7 +42,8 @@ public sealed class NodeOptionsTests : IDisposable
     [InlineData("Members", "nonsense", "RaftNode:Members cannot be read")]
     [InlineData("ElectionTicks", "1", "RaftNode:ElectionTicks is 1, but must be more than RaftNode:HeartbeatTicks")]
     [InlineData("ClusterId", "raftkv", "RaftNode:ClusterId and RaftKv:ClusterId are both 'raftkv'")]
-    [InlineData("SharedSecret", "", "UseHttpPort requires SharedSecret")]
+    [InlineData("SharedSecret", "", "set RaftNode:SharedSecret or certificates")]
+    [InlineData("SharedSecret", "${RAFTKV_SHARED_SECRET}", "RaftNode:SharedSecret looks like a placeholder")]
     public async Task An_invalid_setting_fails_the_start_with_its_key(string name, string value, string expected)
     {
         await using TestHost host = TestHost.Build(

@@ -137,7 +137,9 @@ public sealed class SpellingTests
     [InlineData("1=0.0.0.0:7001,2=127.0.0.1:7002", false)]
     public void A_wildcard_member_address_is_rejected_if_the_members_are_on_several_machines(string members, bool isRefused) => Assert.Equal(
         isRefused,
-        new StoreOptionsConverter(new RaftKvOptions { NodeId = 1, Members = members }, Path.GetFullPath("/absent"), "host").FindErrors().Any());
+        new StoreOptionsConverter(
+            new RaftKvOptions { NodeId = 1, Members = members, AllowsUnauthenticatedMembers = true }, Path.GetFullPath("/absent"), "host")
+            .FindErrors().Any());
 
     // Messages about a value's range, a missing file or other settings are not this test's subject.
     private static string? Check(Setting setting, string source, string[] spelling)

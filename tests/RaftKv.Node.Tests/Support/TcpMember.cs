@@ -36,8 +36,6 @@ internal sealed class TcpMember : IAsyncDisposable
 
     public string? PreviousSharedSecret { get; init; }
 
-    public bool EncryptsBySecret { get; init; }
-
     public TimeSpan IdleTimeout { get; init; } = Until.WaitLimit;
 
     public ISnapshotSource? Snapshots { get; init; }
@@ -90,7 +88,6 @@ internal sealed class TcpMember : IAsyncDisposable
                 Certificates = Certificates,
                 SharedSecret = SharedSecret,
                 PreviousSharedSecret = PreviousSharedSecret,
-                RequiresSelfSignedTls = EncryptsBySecret,
                 OnDemandConnectionIdleTimeout = IdleTimeout,
                 HandshakeTimeout = HandshakeTimeout,
                 FrameTimeout = FrameTimeout,

@@ -56,7 +56,7 @@ public sealed class HandshakeRefusalTests
     [Fact]
     public async Task A_connection_with_unread_bytes_ends_after_the_refusal_without_a_reset()
     {
-        await using TcpMember member = new(1) { SharedSecret = "correct horse battery staple", EncryptsBySecret = true };
+        await using TcpMember member = new(1) { SharedSecret = "correct horse battery staple" };
         member.Start();
         using Socket plain = await Loopback.ConnectAsync(member.Address);
         await plain.SendAsync(new byte[100]);

@@ -15,7 +15,8 @@ public sealed class ListenerTests
     {
         Assert.SkipUnless(Socket.OSSupportsIPv6, "This machine has no IPv6.");
         using TemporaryFolder directory = new();
-        await using RaftNode node = await StartAsync(new RaftNodeOptions { DataDirectory = directory.Path, Listen = new(IPAddress.Parse(any), 0) });
+        await using RaftNode node = await StartAsync(
+            new RaftNodeOptions { DataDirectory = directory.Path, Listen = new(IPAddress.Parse(any), 0), AllowsUnauthenticatedMembers = true });
         Assert.Equal(IPAddress.Parse(any), node.ListenEndPoint!.Address);
         foreach (IPAddress own in (IPAddress[])[IPAddress.Loopback, IPAddress.IPv6Loopback])
             await RespondsAsync(new IPEndPoint(own, node.ListenEndPoint.Port));

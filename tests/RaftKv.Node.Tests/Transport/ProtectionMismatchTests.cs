@@ -12,10 +12,8 @@ public sealed class ProtectionMismatchTests
 
     private static readonly string[] Protections = ["none", "secret", "another secret", "certificates"];
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Both_logs_of_every_pair_name_the_mismatch_and_hold_no_secret(bool secretEnablesTls)
+    [Fact]
+    public async Task Both_logs_of_every_pair_name_the_mismatch_and_hold_no_secret()
     {
         Requires.Tls();
         using TestAuthority authority = new();
@@ -38,7 +36,7 @@ public sealed class ProtectionMismatchTests
         {
             "none" => new TcpMember(id),
             "certificates" => new TcpMember(id) { Certificates = new SettableCertificates(authority.Issue(id)) },
-            _ => new TcpMember(id) { SharedSecret = $"{protection} {Marker}", EncryptsBySecret = secretEnablesTls },
+            _ => new TcpMember(id) { SharedSecret = $"{protection} {Marker}" },
         };
     }
 }

@@ -21,21 +21,21 @@ public sealed class SelfSignedTlsHandshakeTests : IAsyncDisposable
     public SelfSignedTlsHandshakeTests() => Requires.Tls();
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Traffic_is_readable_in_transit_only_without_encryption(bool encrypts)
+    [InlineData(null)]
+    [InlineData(Old)]
+    public async Task Traffic_is_readable_in_transit_only_without_a_secret(string? secret)
     {
-        TcpMember member = Start(Old, null, encrypts);
+        TcpMember member = Start(secret, null);
         using MemoryStream seen = new();
-        Assert.Equal("", await ConnectThroughAsync(member, encrypts, (near, far) => Task.WhenAny(CopyAsync(near, far, seen), far.CopyToAsync(near))));
-        Assert.Equal(!encrypts, Encoding.Latin1.GetString(seen.ToArray()).Contains("orders", StringComparison.Ordinal));
+        Assert.Equal("", await ConnectThroughAsync(member, (near, far) => Task.WhenAny(CopyAsync(near, far, seen), far.CopyToAsync(near))));
+        Assert.Equal(secret is null, Encoding.Latin1.GetString(seen.ToArray()).Contains("orders", StringComparison.Ordinal));
     }
 
     [Fact]
     public async Task A_proxy_that_terminates_tls_and_relays_the_proofs_is_refused()
     {
         using TestAuthority authority = new();
-        string reported = await ConnectThroughAsync(Start(Old, null, encrypts: true), encrypts: true, async (near, far) =>
+        string reported = await ConnectThroughAsync(Start(Old, null), async (near, far) =>
         {
             await using SslStream asServer = new(near);
             await using SslStream asClient = new(far, false, (_, shown, _, _) => shown is not null);
@@ -47,29 +47,25 @@ public sealed class SelfSignedTlsHandshakeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_member_that_encrypts_neither_accepts_nor_opens_plain_connections()
+    public async Task A_member_with_a_secret_neither_accepts_nor_opens_plain_connections()
     {
-        using Socket plain = await Loopback.ConnectAsync(Start(Old, null, encrypts: true).Address);
+        using Socket plain = await Loopback.ConnectAsync(Start(Old, null).Address);
         await plain.SendAsync("RKS1"u8.ToArray());
         Assert.Contains("it does not speak TLS", Encoding.UTF8.GetString(await Loopback.ReadToEndAsync(plain)), StringComparison.Ordinal);
-        Assert.StartsWith("the TLS handshake failed", Connect(Start(null, null, encrypts: false).Address, Old, null, true), StringComparison.Ordinal);
+        Assert.StartsWith("the TLS handshake failed", Connect(Start(null, null).Address, Old, null), StringComparison.Ordinal);
     }
 
     [Long]
-    [Theory]
-    [InlineData(false, false)]
-    [InlineData(false, true)]
-    [InlineData(true, false)]
-    [InlineData(true, true)]
-    public void During_a_secret_rotation_members_connect_only_if_they_are_at_most_one_step_apart(bool dialerEncrypts, bool listenerEncrypts)
+    [Fact]
+    public void During_a_secret_rotation_members_connect_only_if_they_are_at_most_one_step_apart()
     {
         (string Secret, string? Previous)[] steps = [(Old, null), (New, Old), (New, null)];
         for (int listener = 0; listener < steps.Length; listener++)
         {
-            TcpMember member = Start(steps[listener].Secret, steps[listener].Previous, listenerEncrypts);
+            TcpMember member = Start(steps[listener].Secret, steps[listener].Previous);
             for (int dialer = 0; dialer < steps.Length; dialer++)
             {
-                string reported = Connect(member.Address, steps[dialer].Secret, steps[dialer].Previous, dialerEncrypts);
+                string reported = Connect(member.Address, steps[dialer].Secret, steps[dialer].Previous);
                 Assert.Equal(Math.Abs(listener - dialer) < 2 ? "" : Another, reported);
             }
         }
@@ -80,8 +76,8 @@ public sealed class SelfSignedTlsHandshakeTests : IAsyncDisposable
     public async Task All_messages_arrive_in_order_after_back_pressure()
     {
         const int Rounds = 150_000;
-        TcpMember one = Open(new TcpMember(1) { SharedSecret = Old, EncryptsBySecret = true });
-        TcpMember two = Open(new TcpMember(2) { SharedSecret = Old, EncryptsBySecret = true });
+        TcpMember one = Open(new TcpMember(1) { SharedSecret = Old });
+        TcpMember two = Open(new TcpMember(2) { SharedSecret = Old });
         TaskCompletionSource room = new();
         one.Received.Room = room.Task;
         one.Start((2, two.Address));
@@ -105,7 +101,7 @@ public sealed class SelfSignedTlsHandshakeTests : IAsyncDisposable
     }
 
     // Returns the reason for the refusal, or an empty string if the connection was accepted.
-    private static string Connect(EndPoint address, string secret, string? previous, bool encrypts)
+    private static string Connect(EndPoint address, string? secret, string? previous)
     {
         TcpTransportOptions options = new()
         {
@@ -115,7 +111,6 @@ public sealed class SelfSignedTlsHandshakeTests : IAsyncDisposable
             Listener = null!,
             SharedSecret = secret,
             PreviousSharedSecret = previous,
-            RequiresSelfSignedTls = encrypts,
             Seed = 1,
             HandshakeTimeout = Until.WaitLimit,
         };
@@ -125,11 +120,11 @@ public sealed class SelfSignedTlsHandshakeTests : IAsyncDisposable
         return reported;
     }
 
-    private static async Task<string> ConnectThroughAsync(TcpMember member, bool encrypts, Func<Stream, Stream, Task> pass)
+    private static async Task<string> ConnectThroughAsync(TcpMember member, Func<Stream, Stream, Task> pass)
     {
         using Socket proxy = Loopback.Bind();
         proxy.Listen();
-        Task<string> connecting = Task.Run(() => Connect(Loopback.AddressOf(proxy), Old, null, encrypts));
+        Task<string> connecting = Task.Run(() => Connect(Loopback.AddressOf(proxy), member.SharedSecret, null));
         await using NetworkStream near = new(await proxy.AcceptAsync(), ownsSocket: true);
         await using NetworkStream far = new(await Loopback.ConnectAsync(member.Address), ownsSocket: true);
         await pass(near, far).WaitAsync(Until.WaitLimit);
@@ -146,9 +141,9 @@ public sealed class SelfSignedTlsHandshakeTests : IAsyncDisposable
         }
     }
 
-    private TcpMember Start(string? secret, string? previous, bool encrypts)
+    private TcpMember Start(string? secret, string? previous)
     {
-        TcpMember member = Open(new TcpMember(1) { SharedSecret = secret, PreviousSharedSecret = previous, EncryptsBySecret = encrypts });
+        TcpMember member = Open(new TcpMember(1) { SharedSecret = secret, PreviousSharedSecret = previous });
         member.Start();
         return member;
     }

@@ -1,8 +1,7 @@
-using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;
-using RaftKv.Node.Workers;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 
@@ -41,8 +40,7 @@ public sealed class SharedSecretTests : IAsyncDisposable
 
     [Theory]
     [InlineData(Secret, "another secret of somebody", "it has another shared secret")]
-    [InlineData(Secret, null, "it did not show that it knows the shared secret")]
-    [InlineData(null, Secret, "it has a shared secret, but the dialed member has none")]
+    [InlineData(Secret, null, "it does not speak TLS")]
     public async Task A_peer_with_a_wrong_or_missing_secret_is_refused_with_the_reason(string? requested, string? shown, string reason)
     {
         TcpMember one = Member(1, requested, secure: false);
@@ -65,29 +63,18 @@ public sealed class SharedSecretTests : IAsyncDisposable
         PeerConnector connector = new(Options(Secret), () => "");
         Task<(PeerConnection? Connection, string Reported)> connecting =
             Task.Run(() => connector.Connect(new NodeId(1), Loopback.AddressOf(listener), ConnectionPurpose.Messages, default), Token);
-        using Socket echo = await listener.AcceptAsync(Token);
+        await using SslStream echo = new(new NetworkStream(await listener.AcceptAsync(Token), ownsSocket: true));
+        await echo.AuthenticateAsServerAsync(TlsKeyImporter.EnsureUsable(_authority.Issue(1).Certificate));
         byte[] output = new byte[36];
         for (int part = 0; part < 2; part++)
         {
-            int count = await echo.ReceiveAsync(output, Token);
-            await echo.SendAsync(output.AsMemory(0, count), Token);
+            await echo.ReadExactlyAsync(output, Token);
+            await echo.WriteAsync(output, Token);
         }
         (PeerConnection? connection, string reported) = await connecting;
         Assert.Null(connection);
         Assert.Equal("it has another shared secret", reported);
     }
-
-    [Theory]
-    [InlineData("127.0.0.1", null, false)]
-    [InlineData("::1", null, false)]
-    [InlineData("0.0.0.0", null, true)]
-    [InlineData("192.0.2.1", null, true)]
-    [InlineData("192.0.2.1", Secret, false)]
-    public void A_non_loopback_listener_without_a_secret_or_certificates_is_open_to_any_client(string address, string? secret, bool isOpen) =>
-        Assert.Equal(
-            isOpen,
-            PeerListenSocketFactory.AllowsUnauthenticated(
-                new IPEndPoint(IPAddress.Parse(address), 1), new RaftNodeOptions { SharedSecret = secret }));
 
     public async ValueTask DisposeAsync()
     {

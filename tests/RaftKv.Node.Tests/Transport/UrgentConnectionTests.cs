@@ -28,7 +28,6 @@ public sealed class UrgentConnectionTests
         {
             HasUrgentConnections = true,
             SharedSecret = protection == "secret" ? "q7Lm2Xw9Rt4Vb8Nc1Zk5Hs3Jd6Fg0PaYe" : null,
-            EncryptsBySecret = protection == "secret",
             Certificates = protection == "certificates" ? new SettableCertificates(authority.Issue(id)) : null,
         };
         await using TcpMember one = Create(1), two = Create(2);

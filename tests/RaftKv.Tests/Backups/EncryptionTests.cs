@@ -171,6 +171,27 @@ public sealed class EncryptionTests : IAsyncDisposable
         Assert.DoesNotContain(key, mistake + new RestoreOptions { EncryptionKey = key }, StringComparison.Ordinal);
     }
 
+    // Release 0.10 saved backups with these keys.
+    [Theory]
+    [InlineData("a secret of 16 characters or more")]
+    [InlineData("shop-${BACKUP_ENCRYPTION_KEY_FROM_THE_VAULT}")]
+    public async Task A_guessable_key_decrypts_but_is_refused_for_continuous_backups(string key)
+    {
+        Requires.BackupEncryption();
+        KeyValueStore store = await _site.OpenAsync(Empty(key));
+        await Site.PutAsync(store, "key", "value");
+        using MemoryStream single = new();
+        await store.BackupAsync(single);
+        KeyValueStoreOptions restored = Empty(key);
+
+        StoreRecovery.Restore(restored, new MemoryStream(single.ToArray()));
+
+        Assert.Equal(await Site.ContentAsync(store), await Site.ContentAsync(await _site.OpenAsync(restored)));
+        RaftKvException error = await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync(key, null));
+        Assert.StartsWith("BackupEncryptionKey looks like a placeholder", error.Message, StringComparison.Ordinal);
+        await Site.SavedAsync(await OpenAsync(New, previous: key));
+    }
+
     public ValueTask DisposeAsync() => _site.DisposeAsync();
 
     private bool HasMarker(byte[] file) => file.AsSpan().IndexOf(Encoding.ASCII.GetBytes(_marker)) >= 0;

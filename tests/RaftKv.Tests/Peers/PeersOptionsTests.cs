@@ -30,6 +30,21 @@ public sealed class PeersOptionsTests
         Assert.Contains("set SharedSecret", Mistake(open), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_store_without_credentials_can_be_restored_for_another_machine_but_not_opened()
+    {
+        using TemporaryFolder folder = new();
+        using MemoryStream backup = new();
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() }))
+            await store.BackupAsync(backup);
+        KeyValueStoreOptions options = new() { DataDirectory = folder.Path, Listen = IPEndPoint.Parse("192.0.2.1:7001") };
+
+        StoreRecovery.Restore(options, new MemoryStream(backup.ToArray()));
+
+        RaftKvException error = await Assert.ThrowsAsync<RaftKvException>(() => KeyValueStore.OpenAsync(options));
+        Assert.StartsWith("Listen is 192.0.2.1:7001, which is not a loopback address", error.Message, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("orders")]
     [InlineData("orders:0")]

@@ -1,4 +1,5 @@
 using System.Collections;
+using RaftKv.Encryption;
 
 namespace RaftKv.Cli.Settings;
 
@@ -54,6 +55,13 @@ internal static class MisspelledSettingDetector
                     + "settings name; put the key in a file and give its path as "
                     + (values.ConfigFilePath is { } path ? $"{flag} in {path}" : $"--{flag} or {FlagDefinition.ToEnvironmentVariableName(flag)}"));
             }
+        }
+        const string KeyFlag = BackupKeyFileOptions.CurrentKeyFlag;
+        string keyVariable = FlagDefinition.ToEnvironmentVariableName(KeyFlag);
+        if (values.GetTextOrNull("backup-folder") is not null && values.GetTextOrNull(KeyFlag) is null
+            && (values.IsSet(KeyFlag) || environment.Contains(keyVariable)))
+        {
+            throw new SettingsException(BackupKeyRing.DescribeBlankKey(values.IsSet(KeyFlag) ? $"--{KeyFlag}" : keyVariable));
         }
     }
 

@@ -19,14 +19,16 @@ public interface ICertificateSource
     TlsPolicy Policy => TlsPolicy.Default;
 
     /// <summary>
-    /// Whether any certificate is accepted, regardless of its issuer. Connections are then encrypted, but any client can act as a member.
+    /// Whether any certificate is accepted, regardless of its issuer. Connections are then encrypted, but any client can act as a member. Beyond
+    /// loopback, that needs <see cref="RaftNodeOptions.AllowsUnauthenticatedMembers"/> or a shared secret.
     /// </summary>
     bool TrustsAnybody => false;
 
     /// <summary>Whether connections to an address always use TLS. If false, TLS is used only when the member there requires it.</summary>
-    /// <remarks>Use this to enable TLS one member at a time. By default, every connection uses TLS.</remarks>
+    /// <remarks>Use this to enable TLS one member at a time. By default, and always with a shared secret, every connection uses TLS.</remarks>
     bool RequiresTlsTo(EndPoint address) => true;
 
     /// <summary>Whether connections without TLS are rejected at an address on which this member listens.</summary>
+    /// <remarks>Beyond loopback, false needs <see cref="RaftNodeOptions.AllowsUnauthenticatedMembers"/>.</remarks>
     bool RequiresTlsAt(EndPoint listener) => true;
 }

@@ -28,7 +28,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     public bool HasCredentials => options.Certificates is not null || options.SharedSecret is not null;
 
     /// <summary>Whether an address must not be dialed without TLS.</summary>
-    public bool IsTlsRequiredFor(EndPoint address) => options.Certificates?.RequiresTlsTo(address) ?? options.RequiresSelfSignedTls;
+    public bool IsTlsRequiredFor(EndPoint address) => options.SharedSecret is not null || options.Certificates?.RequiresTlsTo(address) == true;
 
     /// <summary>Secures an accepted connection if it begins with a TLS handshake. Returns the reason to reject it, or null.</summary>
     public HandshakeRefusal? SecureInbound(PeerConnection connection, EndPoint listenAddress)
@@ -38,7 +38,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         byte? firstByte = connection.PeekFirstByte();
         if (firstByte != HandshakeRecordType)
         {
-            bool isTlsRequired = options.Certificates?.RequiresTlsAt(listenAddress) ?? options.RequiresSelfSignedTls;
+            bool isTlsRequired = options.SharedSecret is not null || options.Certificates!.RequiresTlsAt(listenAddress);
             return !isTlsRequired ? null
                 : firstByte is null ? HandshakeRefusal.Of(FrameReadStatus.NeedMore)
                 : new HandshakeRefusal("it does not speak TLS", HandshakeRefusalCode.TlsRequired);

@@ -1,0 +1,55 @@
+using RaftKv.Etcd.Tests.Support;
+
+namespace RaftKv.Etcd.Tests.Security;
+
+/// <summary>A setting of the server or the tool that an unset variable has left blank never opens access.</summary>
+public sealed class BlankSettingTests : IDisposable
+{
+    private const string Placeholder = "a secret of 16 characters or more";
+
+    private readonly TemporaryFolder _folder = new();
+
+    [Theory]
+    [InlineData("--peer-cert-allowed-cn=,")]
+    [InlineData("--peer-cert-allowed-hostname= ")]
+    [InlineData("--client-cert-allowed-cn= , ")]
+    [InlineData("--client-cert-allowed-hostname=,")]
+    public Task A_list_of_blank_names_is_refused(string flag) => RequireRefusalAsync($"{flag.Split('=')[0]} has only blank names", [flag]);
+
+    [Fact]
+    public async Task A_server_that_saves_backups_refuses_a_blank_key_or_a_placeholder()
+    {
+        string backups = $"--backup-folder={Path.Combine(_folder.Path, "backups")}";
+        string keyFile = Path.Combine(_folder.Path, "key");
+        File.WriteAllText(keyFile, Placeholder);
+
+        await RequireRefusalAsync("--backup-encryption-key-file is empty", [backups, "--backup-encryption-key-file="]);
+        await RequireRefusalAsync("ETCD_BACKUP_ENCRYPTION_KEY_FILE is empty", [backups], new() { ["ETCD_BACKUP_ENCRYPTION_KEY_FILE"] = "" });
+        await RequireRefusalAsync("looks like a placeholder", [backups, $"--backup-encryption-key-file={keyFile}"]);
+    }
+
+    [Theory]
+    [InlineData("", "RAFTKV_BACKUP_ENCRYPTION_KEY is empty")]
+    [InlineData(Placeholder, "looks like a placeholder")]
+    public async Task The_tool_saves_no_snapshot_with_a_blank_key_or_a_placeholder(string key, string error)
+    {
+        await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(1);
+        cluster.Variables["RAFTKV_BACKUP_ENCRYPTION_KEY"] = key;
+
+        await cluster.FailAsync(error, "snapshot", "save", Path.Combine(_folder.Path, "a.backup"));
+
+        Assert.Empty(Directory.GetFileSystemEntries(_folder.Path));
+    }
+
+    public void Dispose() => _folder.Dispose();
+
+    private async Task RequireRefusalAsync(string error, string[] flags, Dictionary<string, string>? variables = null)
+    {
+        Seat seat = new(_folder.Path, "a");
+        await using ServerRun run = ServerRun.Here([.. seat.Flags(), .. flags], variables ?? []);
+
+        Assert.Equal(1, await run.SettleAsync());
+        Assert.Contains(error, run.Log, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(seat.DataDirectory));
+    }
+}
