@@ -38,7 +38,7 @@ internal sealed class OperatedApplication : IAsyncDisposable
 
     public static async Task<OperatedApplication> StartAsync(Action<WebApplicationBuilder>? add = null, Action<WebApplication>? map = null)
     {
-        Requires.SharedSecret();
+        Requires.Tls();
         OperatedApplication application = new(add);
         map?.Invoke(application.App);
         await application.App.StartAsync();

@@ -26,9 +26,7 @@ internal sealed class ServerConnectionOptions(IDictionary environmentVariables)
 
     /// <summary>Returns the value of an option's environment variable, such as RAFTKV_ENDPOINTS for --endpoints, or null if it is not set.</summary>
     public string? ReadEnvironmentVariableFor(Option option) =>
-        environmentVariables[$"RAFTKV_{option.Name.TrimStart('-').Replace('-', '_').ToUpperInvariant()}"] is string { Length: > 0 } value
-            ? value
-            : null;
+        environmentVariables[VariableNameOf(option)] is string { Length: > 0 } value ? value : null;
 
     public void AddTo(Command command)
     {
@@ -55,12 +53,11 @@ internal sealed class ServerConnectionOptions(IDictionary environmentVariables)
     /// <summary>Returns the given endpoints as URLs, adding a scheme where it is missing.</summary>
     public string[] ReadUrls(ParseResult parsed)
     {
-        string scheme = ReadCredentials(parsed) is { TrustedRootsFile: null, CertificateFile: null } ? "http" : "https";
         string[] urls =
         [
             .. (ReadOptionOrEnvironment(parsed, _endpointsOption) ?? DefaultEndpoint).Split(
                 ',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
-                .Select(endpoint => endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : $"{scheme}://{endpoint}"),
+                .Select(endpoint => endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : $"{ChooseScheme(parsed)}://{endpoint}"),
         ];
         // The URLs appear in the output. A password in a URL is not used; it belongs in --user.
         urls = [.. urls.Select(UrlRedactor.RedactUrl)];
@@ -76,6 +73,20 @@ internal sealed class ServerConnectionOptions(IDictionary environmentVariables)
     /// <summary>Connects to the given endpoint. Fails if there are several.</summary>
     public EtcdConnection ConnectToSingleEndpoint(ParseResult parsed) =>
         ReadUrls(parsed) is [var url] ? new EtcdConnection(url, ReadCredentials(parsed)) : throw new IOException(OneEndpointRequiredMessage);
+
+    private static string VariableNameOf(Option option) => $"RAFTKV_{option.Name.TrimStart('-').Replace('-', '_').ToUpperInvariant()}";
+
+    private string ChooseScheme(ParseResult parsed)
+    {
+        EtcdCredentials credentials = ReadCredentials(parsed);
+        if (credentials is not { TrustedRootsFile: null, CertificateFile: null })
+            return "https";
+        return credentials.User is not null
+            && Array.Find([VariableNameOf(_caFileOption), VariableNameOf(_certificateOption)], environmentVariables.Contains) is { } blankVariable
+            ? throw new IOException(
+                $"{blankVariable} is empty, so the password would be sent without TLS. Set it, or write the endpoints with https:// or http://.")
+            : "http";
+    }
 
     private string? ReadOptionOrEnvironment(ParseResult parsed, Option<string?> option) =>
         parsed.GetValue(option) ?? ReadEnvironmentVariableFor(option);

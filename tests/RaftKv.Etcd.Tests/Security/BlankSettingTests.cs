@@ -41,6 +41,17 @@ public sealed class BlankSettingTests : IDisposable
         Assert.Empty(Directory.GetFileSystemEntries(_folder.Path));
     }
 
+    [Fact]
+    public async Task The_tool_sends_no_password_without_TLS_because_of_a_blank_CA_file()
+    {
+        using ReservedPort unused = new();
+
+        (_, string output) = await TestServer.RunAsync(
+            new Dictionary<string, string> { ["RAFTKV_CACERT"] = "" }, "get", "key", $"--endpoints={unused.Address}", "--user=app:password");
+
+        Assert.Contains("RAFTKV_CACERT is empty", output, StringComparison.Ordinal);
+    }
+
     public void Dispose() => _folder.Dispose();
 
     private async Task RequireRefusalAsync(string error, string[] flags, Dictionary<string, string>? variables = null)

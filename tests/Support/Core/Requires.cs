@@ -17,8 +17,6 @@ internal static class Requires
 
     public static void Tls() => NoWine("Wine creates no ECDSA keys and cannot turn off TLS session resumption.");
 
-    public static void SharedSecret() => NoWine("Wine lacks PBKDF2, which derives the key from a shared secret.");
-
     public static void BackupEncryption() => NoWine("Wine lacks PBKDF2, which derives the key of encrypted backups.");
 
     public static void IanaTimeZones() =>
