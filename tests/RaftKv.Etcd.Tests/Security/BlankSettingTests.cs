@@ -45,11 +45,10 @@ public sealed class BlankSettingTests : IDisposable
     public async Task The_tool_sends_no_password_without_TLS_because_of_a_blank_CA_file()
     {
         using ReservedPort unused = new();
+        await using EmbeddedMembers tool = new();
+        tool.Variables["RAFTKV_CACERT"] = "";
 
-        (_, string output) = await TestServer.RunAsync(
-            new Dictionary<string, string> { ["RAFTKV_CACERT"] = "" }, "get", "key", $"--endpoints={unused.Address}", "--user=app:password");
-
-        Assert.Contains("RAFTKV_CACERT is empty", output, StringComparison.Ordinal);
+        await tool.FailAsync("RAFTKV_CACERT is empty", "get", "key", $"--endpoints={unused.Address}", "--user=app:password");
     }
 
     public void Dispose() => _folder.Dispose();
