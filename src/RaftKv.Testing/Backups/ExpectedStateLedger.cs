@@ -37,6 +37,11 @@ internal sealed class ExpectedStateLedger(byte[]? initialStoreFile, int sessions
             _commands.Add(command);
     }
 
+    /// <summary>Whether a lease ended between two log entries, under a machine format that does not remember ended leases.</summary>
+    public bool HasForgottenLease(long leaseId, long afterIndex, long lastIndex) =>
+        States.FirstOrDefault(state => state.Index > afterIndex && !state.LeaseTtlMillis.ContainsKey(leaseId)) is { } end && end.Index <= lastIndex
+        && !Commands.MachineFormat.RemembersEndedLeases(_commands.Last(command => command.Position.Index.Value <= end.Index).Format);
+
     /// <summary>Returns the ledger for a copy of the cluster's directory that is taken now.</summary>
     public ExpectedStateLedger Copy()
     {

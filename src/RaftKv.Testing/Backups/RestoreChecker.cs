@@ -137,9 +137,15 @@ internal sealed class RestoreChecker(SimulatedBackupEnvironment environment, Spl
         foreach (long leaseId in expectedStates[^1].LeaseRemainingMillis.Keys.Where(
             leaseId => expectedStates[^1].HasKeysWithLease(leaseId) && actualState.HasKeysWithLease(leaseId)))
         {
+            // Only the journal knows such a lease, and a new writer may lack it. The restore must then release the lock, or warn about the keys.
+            bool isKnownToBeMissing = !HasSameWriterAsParent(file)
+                && file.Ledger.HasForgottenLease(leaseId, expectedStates[^1].Index, file.WriterAppliedIndex)
+                && (actualState.LeaseTtlMillis[leaseId] == MissingLeaseRestorer.DefaultLockTtlMillis
+                    || point.Warning?.Contains($"{leaseId:x}", StringComparison.Ordinal) == true);
             Require(
-                actualState.LeaseTtlMillis[leaseId] == expectedStates[^1].LeaseTtlMillis[leaseId],
-                $"{restoreDescription} restores lease {leaseId} with a different time to live.");
+                isKnownToBeMissing || actualState.LeaseTtlMillis[leaseId] == expectedStates[^1].LeaseTtlMillis[leaseId],
+                $"{restoreDescription} restores lease {leaseId} with a time to live of {actualState.LeaseTtlMillis[leaseId]} ms, "
+                    + $"but the lease had {expectedStates[^1].LeaseTtlMillis[leaseId]} ms.");
         }
         if (isLastRevisionOfFile || HasSameWriterAsParent(file))
         {

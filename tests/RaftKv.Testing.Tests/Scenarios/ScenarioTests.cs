@@ -13,6 +13,7 @@ public sealed class ScenarioTests
         "a_cluster_is_forced_from_a_lagging_survivor",
         "a_full_disk_between_two_backup_files",
         "a_leader_with_a_full_disk_drops_the_history_that_a_read_needs",
+        "a_lease_ends_under_a_format_that_forgets_it",
         "a_verdict_arrives_while_a_diverged_state_is_replaced",
         "a_steady_flood_keeps_the_link_busy",
         "a_watched_member_exits_before_its_final_backup_ends",

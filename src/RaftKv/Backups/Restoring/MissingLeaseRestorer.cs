@@ -8,8 +8,9 @@ namespace RaftKv.Backups;
 /// <summary>Restores the leases that keys are attached to, and that the backup files or a salvaged store lack.</summary>
 internal sealed class MissingLeaseRestorer
 {
-    // The default time to live of a lock.
-    private const long DefaultLockTtlMillis = 10_000;
+    /// <summary>The default time to live of a lock.</summary>
+    public const long DefaultLockTtlMillis = 10_000;
+
     private const int LeaseIdsInWarningMax = 100;
 
     private readonly SortedSet<long> _missingLeaseIds = [];
