@@ -133,7 +133,7 @@ public static class StoreRecovery
                 using (DecryptingStream content = OpenDecryptingStream())
                     ImportBackup(content, directory);
                 ThrowIfPartiallyRestored(directory);
-                return RestoredDirectoryBuilder.FinalizeRestoredStore(MvccStore.Open(directory, SmallCacheOptions), options, revisionBump);
+                return RestoredDirectoryBuilder.FinalizeRestoredStore(MvccStore.OpenUnguarded(directory, SmallCacheOptions), options, revisionBump);
             }
         }
         catch (InvalidDataException corruptionError)
@@ -218,7 +218,7 @@ public static class StoreRecovery
 
     private static void ThrowIfPartiallyRestored(IStorageDirectory directory)
     {
-        using MvccStore store = MvccStore.Open(directory, SmallCacheOptions);
+        using MvccStore store = MvccStore.OpenUnguarded(directory, SmallCacheOptions);
         if (BackupLoadProgress.IsStoredIn(store))
             throw new InvalidDataException(PartialCopyReason);
     }

@@ -82,7 +82,7 @@ internal sealed class LocalStoreCommands(string path, CommandOutputWriter output
 
     private static JsonArray ToArray(IEnumerable<string> lines) => new([.. lines.Select(line => JsonValue.Create(line))]);
 
-    private static IDisposable? Lock(IStorageDirectory directory)
+    private static IDisposable Lock(IStorageDirectory directory)
     {
         try
         {

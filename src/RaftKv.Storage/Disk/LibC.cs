@@ -147,6 +147,13 @@ internal static partial class LibC
     /// <summary>Opens an existing file for reading. Returns null and the error number on failure.</summary>
     public static SafeFileHandle? OpenForReading(string path, out int errno) => Open(path, OpenReadOnly, out errno);
 
+    /// <summary>Returns a number made of the device and the inode behind a path, or -1 if the path cannot be examined.</summary>
+    /// <remarks>
+    /// This uses <c>ftok</c>, because the structure of <c>stat</c> differs between systems and processors. It keeps only 16 bits of the inode, so
+    /// two files can have the same number.
+    /// </remarks>
+    public static int GetFileKey(string path) => FileToKey(path, projectId: 1);
+
     private static SafeFileHandle? Open(string path, int access, out int errno)
     {
         int flags = access | (OperatingSystem.IsMacOS() ? CloseOnExecDarwin : CloseOnExecLinux);
@@ -171,6 +178,9 @@ internal static partial class LibC
 
     [LibraryImport("libc", EntryPoint = "creat", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Create(string path, uint rights);
+
+    [LibraryImport("libc", EntryPoint = "ftok", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int FileToKey(string path, int projectId);
 
     [LibraryImport("libc", EntryPoint = "posix_fallocate")]
     private static partial int PosixFAllocate(SafeFileHandle file, long offset, long length);

@@ -1,4 +1,4 @@
-// Only this file and DirectoryLock open files by path. All other code uses the handles that they return.
+// Only this file and InterprocessLock open files by path. All other code uses the handles that they return.
 #pragma warning disable RS0030
 
 using Microsoft.Win32.SafeHandles;
@@ -171,14 +171,14 @@ public sealed class OsDirectory : IStorageDirectory
     }
 
     /// <inheritdoc/>
-    public IDisposable Lock() => DirectoryLock.Acquire(Path, IsReadOnly);
+    public IDisposable Lock() => DirectoryLock.Acquire(Path, IsReadOnly ? DirectoryUse.Reader : DirectoryUse.Owner, createsFile: true);
 
     /// <inheritdoc/>
     public void Dispose() => _handle?.Dispose();
 
     // Returns a path's attributes, or null only if the system reports that the path does not exist. File.Exists and Directory.Exists return false on
     // any error, so a briefly unreadable store would be replaced by an empty store.
-    private static FileAttributes? TryGetAttributes(string path)
+    internal static FileAttributes? TryGetAttributes(string path)
     {
         try
         {

@@ -40,8 +40,9 @@ internal static class LocalDirectory
         }
     }
 
-    /// <summary>Keeps writers out. A directory without a lock file has none, and a reader must not create that file.</summary>
-    public static IDisposable? LockForReading(IStorageDirectory directory) => directory.Exists(DataDirectoryNames.LockFile) ? directory.Lock() : null;
+    /// <summary>Keeps writers out. A reader must not create the lock file.</summary>
+    public static IDisposable LockForReading(IStorageDirectory directory) =>
+        directory is OsDirectory ? DirectoryLock.Acquire(directory.Path, DirectoryUse.Reader, createsFile: false) : directory.Lock();
 
     /// <summary>Whether the directory has a store's marker. It throws if there are only other parts of a store.</summary>
     public static bool HasStore(IStorageDirectory directory)
@@ -132,12 +133,12 @@ internal static class LocalDirectory
 
     private static void CreateLogAndStore(IStorageDirectory directory, LocalStoreOptions options, bool isCopy)
     {
-        using WriteAheadLog log = WriteAheadLog.Open(directory, options.ToWalOptions());
+        using WriteAheadLog log = WriteAheadLog.OpenUnguarded(directory, options.ToWalOptions());
         // A log without records would be indistinguishable from one that is still being created.
         WalBatch firstRecord = new();
         firstRecord.SetState(LogGroup, Magic);
         log.Append(firstRecord);
-        using MvccStore store = MvccStore.Open(directory, options.ToMvccOptions());
+        using MvccStore store = MvccStore.OpenUnguarded(directory, options.ToMvccOptions());
         using (MvccWriteTransaction transaction = store.BeginWrite())
         {
             // The format is fixed, because a newer one would need a new version of the marker.

@@ -1,3 +1,4 @@
+using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Storage.Wal;
 
@@ -35,9 +36,13 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
     private long _checkpointedLogBytes;
     private long _durablyReleasedIndex;
     private long _loggedBytesAtShrink;
+    private long _filesCheckedAt;
 
     /// <summary>Held while the log's files may change, so that a check can read them.</summary>
     public Lock LogLock { get; } = new();
+
+    /// <summary>Checked by the background thread. Null if the store is not on a real disk.</summary>
+    public DeletedFileDetector? DeletedFiles { private get; init; }
 
     /// <summary>The error after which the store accepts no more commits, or null.</summary>
     public Exception? Failure => _failure;
@@ -231,6 +236,7 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
             {
                 do
                 {
+                    ThrowIfFilesDeleted();
                     if (IsCheckpointDue && !TryCheckpoint())
                         break;
                 }
@@ -243,6 +249,15 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
         {
             Fail(error);
         }
+    }
+
+    private void ThrowIfFilesDeleted()
+    {
+        // Half the interval, because a wait of the thread may end slightly early.
+        if (TimeProvider.System.GetElapsedTime(_filesCheckedAt) < DeletedFileDetector.Interval / 2)
+            return;
+        _filesCheckedAt = TimeProvider.System.GetTimestamp();
+        DeletedFiles?.ThrowIfDeleted();
     }
 
     private bool WaitForWork(out bool hasWaited)

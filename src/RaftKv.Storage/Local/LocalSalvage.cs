@@ -31,7 +31,7 @@ internal sealed class LocalSalvage
         return LocalCopyWriter.Write(target, options, () =>
         {
             StoreSalvageReport? checkpoint = CopyCheckpoint(source, target, progress);
-            using MvccStore copy = MvccStore.Open(target, options.ToMvccOptions());
+            using MvccStore copy = MvccStore.OpenUnguarded(target, options.ToMvccOptions());
             return new LocalSalvage(copy).ReplayLog(source, log, checkpoint);
         });
     }

@@ -35,7 +35,14 @@ public sealed class LocalStore : IDisposable
             return;
         }
         Engine = LocalRecovery.OpenStore(directory, log, options, out long replayedBytes);
-        _maintenance = new LocalMaintenance(Engine, log, options, replayedBytes);
+        _maintenance = new LocalMaintenance(Engine, log, options, replayedBytes)
+        {
+            DeletedFiles = directory is OsDirectory
+                ? new DeletedFileDetector(
+                    [directory.Path, Path.Join(directory.Path, MvccStore.FileName)],
+                    () => [Path.Join(directory.Path, log.BuiltInLog!.CurrentSegmentName)])
+                : null,
+        };
         LocalCommitWriter writer = new(directory.Path, Engine, log, _maintenance, options.HistoryBytesMax);
         _queue = new LocalCommitQueue(writer.Commit, options.RunsInline);
         _maintenance.Start(_queue);

@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
 /// A multi-version key-value store with etcd's data model, in one file. A batch is visible when it is committed, and durable after the next
-/// checkpoint. To make each batch durable, keep a log, and replay the entries after <see cref="Durable"/> at startup.
+/// checkpoint or <see cref="Dispose"/>. To make each batch durable, keep a log, and replay the entries after <see cref="Durable"/> at startup.
 /// </summary>
 public sealed class MvccStore : IDisposable
 {
@@ -126,16 +126,18 @@ public sealed class MvccStore : IDisposable
 
     /// <summary>Opens the store in a directory (file <c>store.db</c>), and creates an empty store if there is none.</summary>
     /// <exception cref="StorageCorruptException">The file is not a store, or its last checkpoint is damaged. Nothing was changed.</exception>
+    /// <exception cref="StorageLockedException">The store is already open, or another process has locked the directory.</exception>
+    /// <remarks>An <see cref="OsDirectory"/> is locked against other processes until the store is disposed.</remarks>
     public static MvccStore Open(IStorageDirectory directory, MvccOptions options)
     {
         ArgumentNullException.ThrowIfNull(directory);
         ArgumentNullException.ThrowIfNull(options);
-        options.Validate();
-        DumpFileConverter.ConvertToStoreInPlace(directory, FileName);
-        FlushIfExists(directory);
-        TreeStore store = TreeStore.Open(
-            directory, FileName, options.PageSizeBytes, options.CacheBytes, options.ReserveBytes, options.WritesAhead);
-        return new MvccStore(store, options);
+        return DirectoryLock.OpenLocked(directory, DirectoryUse.Store, directoryLock =>
+        {
+            MvccStore store = OpenUnguarded(directory, options);
+            store._treeStore.Guard(directoryLock);
+            return store;
+        });
     }
 
     /// <summary>
@@ -235,14 +237,28 @@ public sealed class MvccStore : IDisposable
     /// <param name="progress">Called periodically and at the end. May be null.</param>
     public CheckReport Check(Action<StoreProgress>? progress = null) => new StoreIntegrityChecker(_treeStore, progress).Run();
 
-    /// <summary>Closes the store without a checkpoint. Batches after <see cref="Durable"/> are lost, unless you replay them from a log.</summary>
+    /// <summary>Makes all committed batches durable, and closes the store. If a flush has failed earlier, it only closes the store.</summary>
+    /// <exception cref="StorageException">
+    /// The checkpoint failed, so the batches after <see cref="Durable"/> may be lost. The store is closed all the same.
+    /// </exception>
     public void Dispose()
     {
         IdleShrinker.Dispose();
         _treeStore.Dispose();
     }
 
-    /// <summary>Opens a store's file under another name than <see cref="FileName"/>.</summary>
+    /// <summary>As <see cref="Open"/>, for a caller that keeps other processes out and takes all checkpoints itself, also the last one.</summary>
+    internal static MvccStore OpenUnguarded(IStorageDirectory directory, MvccOptions options)
+    {
+        options.Validate();
+        DumpFileConverter.ConvertToStoreInPlace(directory, FileName);
+        FlushIfExists(directory);
+        TreeStore store = TreeStore.Open(
+            directory, FileName, options.PageSizeBytes, options.CacheBytes, options.ReserveBytes, options.WritesAhead);
+        return new MvccStore(store, options);
+    }
+
+    /// <summary>As <see cref="OpenUnguarded"/>, for an existing file with any name.</summary>
     internal static MvccStore OpenExisting(IStorageDirectory directory, string name, MvccOptions options) =>
         new(TreeStore.OpenExisting(directory, name, options.CacheBytes, options.ReserveBytes, options.WritesAhead), options);
 

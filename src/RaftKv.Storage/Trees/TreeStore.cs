@@ -11,6 +11,8 @@ internal sealed class TreeStore : IDisposable
     private readonly TransactionPageLists _pageLists = new();
     private readonly Checkpointer _checkpointer;
     private ConcurrentQueue<byte[]>? _poisonedPages = AppContext.TryGetSwitch("RaftKv.PoisonPages", out bool isOn) && isOn ? [] : null;
+    private DirectoryLock? _directoryLock;
+    private bool _checkpointsOnDispose;
 
     private TreeStore(IStorageDirectory directory, PageManager pageManager, MetaPage meta, List<uint> freeListPages)
     {
@@ -262,8 +264,29 @@ internal sealed class TreeStore : IDisposable
     /// <inheritdoc cref="StoreWriteLock.YieldToWaiter"/>
     public void YieldToWriteLockWaiter() => _writeLock.YieldToWaiter();
 
-    /// <summary>Closes the store without a checkpoint. The memory is freed when the last reader ends.</summary>
+    /// <summary>For a store that an application opens: makes <see cref="Dispose"/> take a checkpoint, and then release a lock.</summary>
+    public void Guard(DirectoryLock? directoryLock) => (_directoryLock, _checkpointsOnDispose) = (directoryLock, true);
+
+    /// <summary>Closes the store, with a checkpoint only after <see cref="Guard"/>. The memory is freed when the last reader ends.</summary>
     public void Dispose()
+    {
+        using DirectoryLock? directoryLock = _directoryLock;
+        try
+        {
+            if (Interlocked.Exchange(ref _checkpointsOnDispose, false) && RunSuspended(HasChangesToSave))
+                Checkpoint();
+        }
+        finally
+        {
+            Close();
+        }
+    }
+
+    // A failed flush is never retried.
+    private bool HasChangesToSave() =>
+        PageManager.FailureReason is null && CurrentState.TransactionId != PageManager.DurableTransactionId && !File.HasFailed();
+
+    private void Close()
     {
         _checkpointer.SuspendWritesAndCheckpoints();
         if (!PageManager.IsClosed)

@@ -60,6 +60,9 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         }
     }
 
+    /// <summary>The name of the file that is being written.</summary>
+    public string CurrentSegmentName => WalSegmentHeader.FileName(CurrentSegmentSequence);
+
     public static SegmentFileLogBackend Open(IStorageDirectory directory, WalOptions options, Action<LogRecoveryReader>? verifyRecords = null)
     {
         options.Validate();

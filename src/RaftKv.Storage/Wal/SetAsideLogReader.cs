@@ -43,7 +43,7 @@ internal static class SetAsideLogReader
     {
         try
         {
-            return WriteAheadLog.Open(copy, WalOptions.ForScratchCopy(acceptsUnknownEnd: true));
+            return WriteAheadLog.OpenUnguarded(copy, WalOptions.ForScratchCopy(acceptsUnknownEnd: true));
         }
         catch (StorageCorruptException)
         {

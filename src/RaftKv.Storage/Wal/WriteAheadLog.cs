@@ -7,9 +7,8 @@ namespace RaftKv.Storage.Wal;
 /// <see cref="Append"/> returns. A batch that a crash interrupts is either complete or absent.
 /// </summary>
 /// <remarks>
-/// The class is thread-safe. An append blocks until the data is durable, and concurrent appends share one write and one flush (group commit). The log
-/// does not lock its directory, so call <see cref="IStorageDirectory.Lock"/> yourself. A group that was never written is empty, with first index 1
-/// and last index 0.
+/// The class is thread-safe. An append blocks until the data is durable, and concurrent appends share one write and one flush (group commit). A group
+/// that was never written is empty, with first index 1 and last index 0.
 /// </remarks>
 public sealed class WriteAheadLog : IDisposable
 {
@@ -17,8 +16,9 @@ public sealed class WriteAheadLog : IDisposable
     public const long UnknownTag = long.MinValue;
 
     private readonly ILogBackend _backend;
+    private readonly DirectoryLock? _directoryLock;
 
-    private WriteAheadLog(ILogBackend backend) => _backend = backend;
+    private WriteAheadLog(ILogBackend backend, DirectoryLock? directoryLock = null) => (_backend, _directoryLock) = (backend, directoryLock);
 
     /// <summary>The torn writes and the damage that were found when the log was opened.</summary>
     public WalRecoveryReport Recovery => _backend.RecoveryReport;
@@ -54,12 +54,19 @@ public sealed class WriteAheadLog : IDisposable
     /// Durable data is damaged or missing. Nothing was changed. <see cref="WalInspector.Verify"/> reports what was lost.
     /// </exception>
     /// <exception cref="WalFormatException">A file belongs to another log or a later version; nothing was changed.</exception>
+    /// <exception cref="StorageLockedException">The log is already open, or another process has locked the directory.</exception>
+    /// <remarks>An <see cref="OsDirectory"/> is locked against other processes until the log is disposed.</remarks>
     public static WriteAheadLog Open(IStorageDirectory directory, WalOptions options)
     {
         ArgumentNullException.ThrowIfNull(directory);
         ArgumentNullException.ThrowIfNull(options);
-        return new WriteAheadLog(SegmentFileLogBackend.Open(directory, options));
+        return DirectoryLock.OpenLocked(
+            directory, DirectoryUse.Log, directoryLock => new WriteAheadLog(SegmentFileLogBackend.Open(directory, options), directoryLock));
     }
+
+    /// <summary>As <see cref="Open"/>, for a caller that keeps other processes out itself.</summary>
+    internal static WriteAheadLog OpenUnguarded(IStorageDirectory directory, WalOptions options) =>
+        new(SegmentFileLogBackend.Open(directory, options));
 
     /// <summary>Opens a log unless a function, which sees its records before any file is changed, throws.</summary>
     internal static WriteAheadLog OpenVerified(IStorageDirectory directory, WalOptions options, Action<LogRecoveryReader> verifyRecords) =>
@@ -204,5 +211,9 @@ public sealed class WriteAheadLog : IDisposable
     /// Waits for the appends in flight, marks the end of the log, and closes the files. The mark distinguishes later damage to the last records from
     /// a torn write.
     /// </summary>
-    public void Dispose() => _backend.Dispose();
+    public void Dispose()
+    {
+        using (_directoryLock)
+            _backend.Dispose();
+    }
 }

@@ -45,7 +45,7 @@ public sealed class StoreLoad : IDisposable
         _machineFormat = machineFormat;
         long cacheBytes = Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4, CacheBytesMin, CacheBytesMax);
         // No version may wait outside its leaf, because nothing merges them during the load.
-        _store = MvccStore.Open(
+        _store = MvccStore.OpenUnguarded(
             directory, new MvccOptions { CacheBytes = cacheBytes, CheckpointBytes = long.MaxValue / 4, SettledBytesMax = long.MaxValue });
         (_batch, _runner) = BeginBatch();
         _batch.RaiseFormat(MachineFormat.StoreFileFormatFor(machineFormat));

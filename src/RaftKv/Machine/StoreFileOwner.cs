@@ -48,7 +48,7 @@ internal sealed class StoreFileOwner(MvccOptions options, Action<MvccStore> load
     {
         _directory = directory;
         prepare(directory);
-        _store = LoadOrDispose(MvccStore.Open(directory, options));
+        _store = LoadOrDispose(MvccStore.OpenUnguarded(directory, options));
     }
 
     /// <summary>Opens a copy of a store. <see cref="Dispose"/> leaves its directory open.</summary>
@@ -127,7 +127,7 @@ internal sealed class StoreFileOwner(MvccOptions options, Action<MvccStore> load
             {
                 Store.Dispose();
                 restore.Complete();
-                MvccStore received = LoadOrDispose(MvccStore.Open(Directory, options));
+                MvccStore received = LoadOrDispose(MvccStore.OpenUnguarded(Directory, options));
                 received.PausesMaintenanceOnDamage = Store.PausesMaintenanceOnDamage;
                 _store = received;
                 beforeReadersResume();

@@ -168,7 +168,7 @@ public sealed class OsDirectoryTests : IDisposable
     public void A_lock_error_from_the_system_is_reported_with_a_clear_message()
     {
         const int noLocksAvailable = 37;
-        StorageException refusal = DirectoryLock.CreateLockError("/data", noLocksAvailable);
+        StorageException refusal = InterprocessLock.CreateLockError("/data", noLocksAvailable);
         Assert.IsType<StorageIoException>(refusal);
         Assert.StartsWith("/data cannot be locked: ", refusal.Message, StringComparison.Ordinal);
     }

@@ -26,7 +26,7 @@ public class CrashReplayCostTests(ITestOutputHelper output)
         var random = new SplittableRandom(2);
         List<int[]> sinceDurable = [];
         long expected;
-        using (MvccStore store = MvccStore.Open(disk.Root, options))
+        using (MvccStore store = MvccStore.OpenUnguarded(disk.Root, options))
         {
             for (int key = 0; key < keys; key += PutsPerBatch)
                 Put(store, format, [.. Enumerable.Range(key, PutsPerBatch)]);
@@ -46,7 +46,7 @@ public class CrashReplayCostTests(ITestOutputHelper output)
         disk.Kill();
         // With memory for all pages, so that none is read twice.
         var ample = new MvccOptions { CacheBytes = 256 << 20, SettledBytesMax = options.CheckpointDirtyBytesThreshold };
-        using MvccStore reopened = MvccStore.Open(disk.Root, ample);
+        using MvccStore reopened = MvccStore.OpenUnguarded(disk.Root, ample);
         long before = disk.Reads;
         foreach (int[] numbers in sinceDurable)
             Put(reopened, format, numbers);

@@ -41,10 +41,10 @@ internal sealed class CrashRun
     /// <summary>Runs the workload, and checks every crash state before each disk operation and at the end.</summary>
     public CrashExplorer Explore()
     {
-        using (MvccStore empty = MvccStore.Open(new SimulatedDisk(_random.Fork("empty")).Root, Options))
+        using (MvccStore empty = MvccStore.OpenUnguarded(new SimulatedDisk(_random.Fork("empty")).Root, Options))
             Record(empty);
         _explorer.Watch(Verify);
-        using (MvccStore store = MvccStore.Open(_disk.Root, Options))
+        using (MvccStore store = MvccStore.OpenUnguarded(_disk.Root, Options))
         {
             store.BufferedVersionWriter.RecentKeysMax = 5;
             for (int step = 1; step <= _shape.Steps; step++)
@@ -178,7 +178,7 @@ internal sealed class CrashRun
     {
         try
         {
-            using MvccStore store = MvccStore.Open(state.Root, Options);
+            using MvccStore store = MvccStore.OpenUnguarded(state.Root, Options);
             VerifyStore(store);
         }
         catch (Exception exception)

@@ -58,7 +58,7 @@ public class DiskFullTests
         bool wasFull;
         var model = new VersionModel();
         long index = 0;
-        using (MvccStore store = MvccStore.Open(disk.Root, options))
+        using (MvccStore store = MvccStore.OpenUnguarded(disk.Root, options))
         {
             int keys = 0;
             while ((keys < keysMax || disk.CapacityBytes != long.MaxValue) && TryPut(store, model, keys, ref index))
@@ -81,7 +81,7 @@ public class DiskFullTests
             Same(store, model);
             Assert.Empty(store.Check().Defects);
         }
-        using MvccStore reopened = MvccStore.Open(disk.Root, options);
+        using MvccStore reopened = MvccStore.OpenUnguarded(disk.Root, options);
         Assert.Empty(reopened.Check().Defects);
         Same(reopened, model);
         return wasFull;

@@ -33,7 +33,7 @@ public class MvccCrashTests
         long underWay = 0;
         try
         {
-            using MvccStore store = MvccStore.Open(disk.Root, Options);
+            using MvccStore store = MvccStore.OpenUnguarded(disk.Root, Options);
             for (int step = 0; step < 30; step++)
             {
                 scenario.Batch(store);
@@ -69,7 +69,7 @@ public class MvccCrashTests
     {
         disk.Faults = null;
         disk.Crash();
-        using MvccStore store = MvccStore.Open(disk.Root, Options);
+        using MvccStore store = MvccStore.OpenUnguarded(disk.Root, Options);
         Assert.Contains(store.Applied.Index, new[] { durable, underWay });
         Assert.Equal(store.Applied, store.Durable);
         Assert.Empty(store.Check().Defects);

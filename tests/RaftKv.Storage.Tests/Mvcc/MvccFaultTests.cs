@@ -27,7 +27,7 @@ public class MvccFaultTests
         {
             var disk = new SimulatedDisk(new SplittableRandom((ulong)failing));
             var scenario = new MvccScenario(new SplittableRandom(5), 60, 60);
-            using (MvccStore store = MvccStore.Open(disk.Root, Options))
+            using (MvccStore store = MvccStore.OpenUnguarded(disk.Root, Options))
             {
                 int flushes = 0;
                 disk.Faults = operation =>
@@ -38,7 +38,7 @@ public class MvccFaultTests
                 Assert.Throws<StorageFailedException>(store.Checkpoint);
             }
             disk.Crash();
-            using MvccStore reopened = MvccStore.Open(disk.Root, Options);
+            using MvccStore reopened = MvccStore.OpenUnguarded(disk.Root, Options);
             Assert.Empty(reopened.Check().Defects);
         }
     }
@@ -53,7 +53,7 @@ public class MvccFaultTests
             var disk = new SimulatedDisk(new SplittableRandom(1));
             var scenario = new MvccScenario(new SplittableRandom(6), 60, 60);
             bool hit = false;
-            using (MvccStore store = MvccStore.Open(disk.Root, Options))
+            using (MvccStore store = MvccStore.OpenUnguarded(disk.Root, Options))
             {
                 disk.Faults = operation =>
                 {
@@ -83,7 +83,7 @@ public class MvccFaultTests
     {
         try
         {
-            using MvccStore store = MvccStore.Open(disk.Root, Options);
+            using MvccStore store = MvccStore.OpenUnguarded(disk.Root, Options);
             using MvccReadTransaction view = store.BeginRead();
             Expect.SameRange(model, view, new RangeQuery { Key = new byte[1], RangeEnd = new byte[1] });
             Expect.SameChanges(model, view, Math.Max(1, model.Compacted));
@@ -110,7 +110,7 @@ public class MvccFaultTests
         var disk = new SimulatedDisk(new SplittableRandom(2));
         var random = new SplittableRandom(3);
         var scenario = new MvccScenario(random, 60, 60);
-        using MvccStore store = MvccStore.Open(disk.Root, Options);
+        using MvccStore store = MvccStore.OpenUnguarded(disk.Root, Options);
         int refused = 0;
         disk.Faults = operation =>
         {

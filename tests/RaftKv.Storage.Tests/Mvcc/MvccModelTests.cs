@@ -67,7 +67,7 @@ public class MvccModelTests
 
     private static MvccStore Open(SimulatedDisk disk, MvccOptions options)
     {
-        MvccStore store = MvccStore.Open(disk.Root, options);
+        MvccStore store = MvccStore.OpenUnguarded(disk.Root, options);
         store.TreeStore.PoisonUnpinnedPages();
         store.BufferedVersionWriter.RecentKeysMax = 20;
         return store;

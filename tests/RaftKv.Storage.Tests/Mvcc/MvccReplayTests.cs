@@ -18,8 +18,8 @@ public class MvccReplayTests
     {
         for (ulong seed = 1; seed <= 6; seed++)
         {
-            using MvccStore single = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
-            using MvccStore large = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
+            using MvccStore single = MvccStore.OpenUnguarded(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
+            using MvccStore large = MvccStore.OpenUnguarded(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
             bool mixed = seed % 2 == 0;
             Run(single, seed, mixed, commandsPerBatch: 1);
             Run(large, seed, mixed, commandsPerBatch: seed < 3 ? Commands : 400);
@@ -37,7 +37,7 @@ public class MvccReplayTests
     [Fact]
     public void A_rolled_back_batch_leaks_no_put_into_the_next_batch()
     {
-        using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
+        using MvccStore store = MvccStore.OpenUnguarded(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
         using (MvccWriteTransaction dropped = store.BeginWrite())
             dropped.Put([1], [1]);
         using (MvccWriteTransaction batch = store.BeginWrite())
@@ -55,7 +55,7 @@ public class MvccReplayTests
     public void A_batch_whose_puts_hit_a_damaged_page_can_only_be_rolled_back()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
-        using (MvccStore store = MvccStore.Open(disk.Root, Options))
+        using (MvccStore store = MvccStore.OpenUnguarded(disk.Root, Options))
         {
             PutAll(store, 400, step: 1);
             store.Checkpoint();
@@ -79,7 +79,7 @@ public class MvccReplayTests
     public void Pages_that_a_replay_would_read_count_toward_the_next_checkpoint()
     {
         var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = 8 << 20, CheckpointBytes = 32 << 10 };
-        using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, options);
+        using MvccStore store = MvccStore.OpenUnguarded(new SimulatedDisk(new SplittableRandom(1)).Root, options);
         PutAll(store, 4000, step: 1);
         store.Checkpoint();
         Assert.False(store.CheckpointDue);
@@ -99,7 +99,7 @@ public class MvccReplayTests
         using ManualResetEventSlim goOn = new();
         var directory = new HangingDirectory(new SimulatedDisk(new SplittableRandom(1)).Root, hangs, goOn);
         var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = 8 << 20, CheckpointBytes = 4 << 10 };
-        using MvccStore store = MvccStore.Open(directory, options);
+        using MvccStore store = MvccStore.OpenUnguarded(directory, options);
         PutAll(store, 100, step: 1);
         directory.Hang = true;
         var checkpoint = new Thread(store.Checkpoint);
@@ -120,7 +120,7 @@ public class MvccReplayTests
     {
         Func<DiskOperation, DiskFault>? faults = disk.Faults;
         disk.Faults = null;
-        MvccStore store = MvccStore.Open(disk.Root, Options);
+        MvccStore store = MvccStore.OpenUnguarded(disk.Root, Options);
         disk.Faults = faults;
         return store;
     }

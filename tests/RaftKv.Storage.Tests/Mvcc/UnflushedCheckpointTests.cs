@@ -32,7 +32,7 @@ public sealed class UnflushedCheckpointTests
 
     private static byte[] WriteCheckpoint(SimulatedDisk disk, long index)
     {
-        using (MvccStore store = MvccStore.Open(disk.Root, Options))
+        using (MvccStore store = MvccStore.OpenUnguarded(disk.Root, Options))
         {
             using (MvccWriteTransaction transaction = store.BeginWrite())
                 transaction.Commit(new StorePosition(1, index));
@@ -43,7 +43,7 @@ public sealed class UnflushedCheckpointTests
 
     private static long ReadDurableIndex(SimulatedDisk disk)
     {
-        using MvccStore store = MvccStore.Open(disk.Root, Options);
+        using MvccStore store = MvccStore.OpenUnguarded(disk.Root, Options);
         return store.Durable.Index;
     }
 }

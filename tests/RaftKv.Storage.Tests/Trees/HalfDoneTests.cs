@@ -72,7 +72,7 @@ public class HalfDoneTests
     private static void InABatch(Action<MvccWriteTransaction> change)
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
-        using (MvccStore filled = MvccStore.Open(disk.Root, Options))
+        using (MvccStore filled = MvccStore.OpenUnguarded(disk.Root, Options))
         {
             using MvccWriteTransaction all = filled.BeginWrite();
             for (int i = 0; i < Keys; i++)
@@ -83,7 +83,7 @@ public class HalfDoneTests
         }
         FailsAtEveryRead(reads =>
         {
-            using MvccStore store = MvccStore.Open(disk.Root, Options);
+            using MvccStore store = MvccStore.OpenUnguarded(disk.Root, Options);
             bool failed;
             using (MvccWriteTransaction batch = store.BeginWrite())
             {

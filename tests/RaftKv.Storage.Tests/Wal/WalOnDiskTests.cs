@@ -34,7 +34,8 @@ public sealed class WalOnDiskTests : IDisposable
     {
         using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         WalOptions options = new() { SegmentBytes = WalWorld.SegmentBytes };
-        WriteAheadLog abandoned = WriteAheadLog.Open(directory, options);
+        // The lock of a dead process is released.
+        WriteAheadLog abandoned = WriteAheadLog.OpenUnguarded(directory, options);
         abandoned.Append(WalWorld.Entry(1, 1, 1, "acknowledged"));
         using WriteAheadLog log = WriteAheadLog.Open(directory, options);
         Assert.Equal("1 [] 1/1:acknowledged\n", WalWorld.Text(log));

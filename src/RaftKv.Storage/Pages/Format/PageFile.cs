@@ -35,6 +35,20 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
 
     public long OffsetOf(uint page) => (long)page * pageSizeBytes;
 
+    /// <summary>Whether the file has failed permanently, for example when its pages were written in the background.</summary>
+    public bool HasFailed()
+    {
+        try
+        {
+            file.ReadExactly(0, []);
+            return false;
+        }
+        catch (StorageFailedException)
+        {
+            return true;
+        }
+    }
+
     /// <summary>Reads consecutive pages starting at <paramref name="page"/>, and verifies them with one checksum.</summary>
     /// <exception cref="StorageCorruptException">The checksum does not match. The destination's content must not be used.</exception>
     public void Read(uint page, uint checksum, Span<byte> destination)

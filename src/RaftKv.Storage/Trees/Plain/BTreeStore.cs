@@ -5,7 +5,7 @@ namespace RaftKv.Storage.Trees;
 
 /// <summary>
 /// An ordered map of bytes in one file, without versions. It allows one writer and any number of snapshot readers. A transaction is visible when it
-/// is committed, and durable after the next checkpoint.
+/// is committed, and durable after the next checkpoint or <see cref="Dispose"/>.
 /// </summary>
 public sealed class BTreeStore : IDisposable
 {
@@ -43,6 +43,8 @@ public sealed class BTreeStore : IDisposable
     /// File space in bytes that is reserved for deletions, shrinking and checkpoints, so that you can recover from a full disk. Default 4 MiB; 0 for
     /// none. If it is too small, deletions also fail on a full disk.
     /// </param>
+    /// <exception cref="StorageLockedException">The store is already open, or another process has locked the directory.</exception>
+    /// <remarks>An <see cref="OsDirectory"/> is locked against other processes until the store is disposed.</remarks>
     public static BTreeStore Open(IStorageDirectory directory, int pageSizeBytes = 4096, long cacheBytes = 256L << 20,
         long reserveBytes = ReserveBytesDefault)
     {
@@ -50,7 +52,12 @@ public sealed class BTreeStore : IDisposable
         ArgumentOutOfRangeException.ThrowIfNegative(reserveBytes);
         if (pageSizeBytes is < PageFile.PageSizeMin or > PageFile.PageSizeMax || !int.IsPow2(pageSizeBytes))
             throw new ArgumentOutOfRangeException(nameof(pageSizeBytes), pageSizeBytes, "The page size must be a power of two from 1024 to 32768.");
-        return new BTreeStore(TreeStore.Open(directory, FileName, pageSizeBytes, cacheBytes, reserveBytes));
+        return DirectoryLock.OpenLocked(directory, DirectoryUse.Tree, directoryLock =>
+        {
+            TreeStore store = TreeStore.Open(directory, FileName, pageSizeBytes, cacheBytes, reserveBytes);
+            store.Guard(directoryLock);
+            return new BTreeStore(store);
+        });
     }
 
     /// <summary>Begins a write transaction, after the previous one has ended.</summary>
@@ -98,6 +105,7 @@ public sealed class BTreeStore : IDisposable
             throw new ArgumentException($"The value has {value.Length} bytes, but the limit is {ValueBytesMax} bytes.", nameof(value));
     }
 
-    /// <summary>Closes the store without a checkpoint. Commits after the last checkpoint are lost.</summary>
+    /// <summary>Makes everything committed durable, and closes the store. If a flush has failed earlier, it only closes the store.</summary>
+    /// <exception cref="StorageException">The checkpoint failed, so the commits since the last one may be lost. The store is closed.</exception>
     public void Dispose() => TreeStore.Dispose();
 }

@@ -178,7 +178,7 @@ internal sealed class BootstrapRestoreRunner(
         using NonFlushingDirectory scratchDirectory = new(machine.StoreFile.Directory.OpenDirectory(ScratchFolder));
         BuildScratchStore(reader, plan, scratchDirectory, memoryBudget.CacheBytes);
         // From here on the member's own cache fills, and this store is only scanned.
-        using MvccStore store = MvccStore.Open(scratchDirectory, new MvccOptions { CacheBytes = ScanCacheBytes });
+        using MvccStore store = MvccStore.OpenUnguarded(scratchDirectory, new MvccOptions { CacheBytes = ScanCacheBytes });
         // A resumed restore must send the same bytes, even if the format was raised meanwhile.
         RestoreStreamPosition startPosition = resumePosition
             ?? new(

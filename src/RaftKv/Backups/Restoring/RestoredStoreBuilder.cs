@@ -22,7 +22,7 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
     public MvccStore Build(IStorageDirectory directory, bool keepsHistory)
     {
         IReadOnlyList<BackupFileName> changeFiles = plan.History.ChangeFilesBetween(CopyUsableFullBackup(directory), plan.LastChangeFile);
-        MvccStore store = MvccStore.Open(directory, options);
+        MvccStore store = MvccStore.OpenUnguarded(directory, options);
         try
         {
             using ChangeFileReplayer replayer = new(store, plan.Revision, keepsHistory);

@@ -68,7 +68,7 @@ internal sealed record SalvageSource(IStorageDirectory Folder, string? FileName 
         {
             using OverlayDirectory copy = OpenCopy();
             StoreSalvage.DiscardOtherCheckpoint(copy);
-            using MvccStore store = MvccStore.Open(copy, Options);
+            using MvccStore store = MvccStore.OpenUnguarded(copy, Options);
             return condition(store);
         }
         catch (StorageException error) when (error is StorageCorruptException or StorageIoException)
