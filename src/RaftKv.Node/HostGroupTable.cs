@@ -53,8 +53,14 @@ internal sealed class HostGroupTable(HostRuntime host, RaftNodeOptions options)
 
     /// <summary>Prepares to resume a stored group, or else to bootstrap it with the given members.</summary>
     /// <exception cref="RaftKvException">The arguments are invalid, the group is in use, or the host is closed.</exception>
-    public Func<RaftNode> PrepareStart(GroupId group, IReadOnlyCollection<NodeId> members, Func<EntryStore, IStateMachine> openMachine) =>
-        PrepareOpening(group, InitialConfigurationFactory.ResolveMembers(group, members, options, host.Peers.FindAddress), openMachine);
+    public Func<RaftNode> PrepareStart(GroupId group, IReadOnlyCollection<NodeId> members, Func<EntryStore, IStateMachine> openMachine)
+    {
+        // A stored group has its members' addresses in the log. The host knows them only once that group runs.
+        bool isInLog = !host.Log.State(group.Value).IsEmpty;
+        NodeId[] initialMembers = InitialConfigurationFactory.ResolveMembers(
+            group, members, options, isKnownHost: member => isInLog || host.Peers.FindAddress(member) is not null);
+        return PrepareOpening(group, initialMembers, openMachine);
+    }
 
     /// <summary>Prepares to resume a stored group, or else to wait until its leader adds this host.</summary>
     /// <inheritdoc cref="PrepareStart" path="/exception"/>

@@ -87,8 +87,9 @@ public sealed class NodeHost : IAsyncDisposable
     /// </param>
     /// <param name="machine">The state machine. The caller disposes of it after the group.</param>
     /// <param name="cancellationToken">Cancels starting.</param>
-    /// <returns>The group's node. Disposing of it stops only this group.</returns>
+    /// <returns>The group's node, once its initial members are durable on this host. Disposing of it stops only this group.</returns>
     /// <remarks>
+    /// The call waits for no other host, and concurrent calls share a flush.
     /// Call it only for a group's initial members. Hosts that lack the group bootstrap it, even if it exists on other hosts. To add a replica or to
     /// restart one, call <see cref="JoinGroupAsync(GroupId, IStateMachine, CancellationToken)"/>. A host that has
     /// <see cref="ForgetGroupAsync">forgotten</see> the group never bootstraps it again, so a new group needs a new ID.
@@ -195,6 +196,7 @@ public sealed class NodeHost : IAsyncDisposable
     private async Task<RaftNode> OpenGroupAsync(GroupId group, Func<Func<RaftNode>> prepare, CancellationToken cancellationToken)
     {
         RaftNode node = await RunOnOwnThreadAsync(group, prepare(), cancellationToken).InPlace();
+        await node.Runtime.StoreInitialMembersAsync(cancellationToken).InPlace();
         await node.Runtime.ConfirmStartAsync(cancellationToken).InPlace();
         return node;
     }

@@ -33,6 +33,8 @@ internal sealed class StoppedMemberChecker
         StartPlan directoryPlan = StartPolicy.PlanDirectory(directory).Then(StartPolicy.PlanOperation(directory));
         if (directory.HasUnfinishedForce)
             _dependencies.Add("whether the program can complete the forced new cluster");
+        if (directory.IsPartial && identity is not null)
+            StateDefects.Add(StartRefusals.PartialDirectory(root.Path).Message);
         if (directory.BindingError is { } bindingError)
         {
             StateDefects.Add(bindingError.Message);

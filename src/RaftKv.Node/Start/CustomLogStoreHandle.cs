@@ -26,6 +26,9 @@ internal sealed class CustomLogStoreHandle : IDisposable
     private CustomLogStoreHandle(IStorageDirectory dataDirectory, IStorageDirectory folder, ILogger logger) =>
         (_dataDirectory, _logFolder, _logger) = (dataDirectory, folder, logger);
 
+    /// <summary>The path of the folder that the store was given.</summary>
+    public string FolderPath => _logFolder.Path;
+
     private string DisplayName => $"{_store!.GetType().Name} (given {_logFolder.Path})";
 
     /// <summary>Opens the store. No log is changed.</summary>
@@ -171,7 +174,7 @@ internal sealed class CustomLogStoreHandle : IDisposable
         using IStorageDirectory defaultLogFolder = _dataDirectory.OpenDirectory(LogDirectory.DefaultFolderName);
         if (LogDirectory.ListLogFiles(defaultLogFolder).Length == 0)
             return false;
-        using WriteAheadLog defaultLog = WriteAheadLog.Open(defaultLogFolder, new WalOptions { KeepWhatFollowsDamage = true });
+        using WriteAheadLog defaultLog = WriteAheadLog.OpenUnguarded(defaultLogFolder, new WalOptions { KeepWhatFollowsDamage = true });
         return useLog(defaultLog);
     }
 }

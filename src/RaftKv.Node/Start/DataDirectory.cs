@@ -127,12 +127,15 @@ internal sealed class DataDirectory : IDisposable
     {
         _ = PlanLog(otherMembers: 0);
         NodeIdentity? identity = Identity;
+        // What an interrupted move has left in wal would look like a part of the log once the log has changed.
+        if (StartFactReader.RecordedLogPlace(identity) == LogPlace.OtherFolder)
+            _logDirectory!.DeleteCopyInDataDirectory();
         WalOptions options = new() { KeepWhatFollowsDamage = true, MarksCloseWithoutWrites = false };
         try
         {
             return identity?.ExternalLogLocation is not null && _customLogStore is not null
                 ? _customLogStore.OpenLog()
-                : WriteAheadLog.Open(CurrentLogFolder(identity), options);
+                : WriteAheadLog.OpenUnguarded(CurrentLogFolder(identity), options);
         }
         catch (Storage.StorageCorruptException damage)
         {
@@ -141,6 +144,20 @@ internal sealed class DataDirectory : IDisposable
                 WriteOutcome.NotApplied, null, damage)
             { Error = RaftKvError.Storage };
         }
+    }
+
+    /// <summary>Returns the check that a running member's files still exist, or null if they are not on a real disk.</summary>
+    /// <param name="log">The result of <see cref="OpenLog"/>.</param>
+    /// <param name="listStateFiles">Returns the paths of the files that the state machines keep open.</param>
+    public DeletedFileDetector? CreateDeletedFileDetector(WriteAheadLog log, Func<IEnumerable<string>> listStateFiles)
+    {
+        if (_root is not OsDirectory)
+            return null;
+        string logPath = _customLogStore?.FolderPath ?? _logDirectory!.LogFolder.Path;
+        // Older segments are left out. If one is deleted, the next checkpoints make up for it, which a stopped member could not do.
+        string[] ListSegments() => log.BuiltInLog is { } segments ? [Path.Combine(logPath, segments.CurrentSegmentName)] : [];
+        return new DeletedFileDetector(
+            [_root.Path, logPath], () => [Path.Combine(_root.Path, IdentityFile.FileName), .. ListSegments(), .. listStateFiles()]);
     }
 
     /// <summary>Opens the directory of a group's state machine. The state machine owns it, and outlives the node.</summary>

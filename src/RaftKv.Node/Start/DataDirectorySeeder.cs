@@ -10,12 +10,16 @@ namespace RaftKv.Node.Start;
 
 /// <summary>
 /// Creates a member's directory from existing state, so that each group's log begins after that group's state. Writing the identity is the commit
-/// point. Before it, the directory has no member, and a new call starts over.
+/// point. Before it, the directory has no member, and a new call starts over. After it, the member can start, and finishes moving its log if
+/// necessary. Until it does, a new call still starts over if the last one did not return.
 /// </summary>
 internal static class DataDirectorySeeder
 {
     // Marks a directory without an identity as the remains of an interrupted call. It lists the groups that may have files, one ID per line.
     private const string IncompleteMarkerFileName = DataDirectoryNames.IncompleteRestoreMarker;
+
+    // Begins a line of that marker with the incarnation of a reverted identity, whose log may have been moved out of the directory.
+    private const string RevertedIncarnationPrefix = "reverted ";
 
     // An empty file that stays. It tells a cluster that was restored on purpose from one that was bootstrapped by accident.
     private const string SeededMarkerFileName = "restored";
@@ -37,14 +41,17 @@ internal static class DataDirectorySeeder
         [
             .. groups.Select(group => InitialConfigurationFactory.Create(group, options)),
         ];
-        if (root.Exists(IncompleteMarkerFileName))
+        // A custom log store cannot be emptied again.
+        if (root.Exists(IncompleteMarkerFileName) && options.OpenLog is null)
             RevertIfUnused(root);
         RequireNoMember(root);
+        if (options.LogDirectory is { } logPath && ReadRevertedIncarnation(root) is { } incarnation)
+            LogDirectory.DeleteIfOwnedBy(root, logPath, incarnation);
         directory.OpenLogLocation(options);
         // The log is created here and moved afterwards, so that an interrupted call leaves nothing elsewhere.
         using IStorageDirectory logFolder = root.OpenDirectory(LogDirectory.DefaultFolderName);
         PrepareDirectory(directory, logFolder, groups);
-        using (WriteAheadLog log = WriteAheadLog.Open(logFolder, options.TestHooks?.Intercept(new WalOptions()) ?? new WalOptions()))
+        using (WriteAheadLog log = WriteAheadLog.OpenUnguarded(logFolder, options.TestHooks?.Intercept(new WalOptions()) ?? new WalOptions()))
         {
             foreach ((FoundedGroup group, Configuration configuration) in groups.Zip(configurations))
             {
@@ -64,9 +71,15 @@ internal static class DataDirectorySeeder
         MarkerFile.Create(root, SeededMarkerFileName);
         NodeIdentity identity = directory.GetOrCreateIdentity(options);
         LostLogGuard.RecordLogCreated(root);
-        root.Delete(IncompleteMarkerFileName);
-        root.Flush();
         directory.RelocateLog(identity, new WalOptions());
+        MarkFinished(root);
+    }
+
+    /// <summary>Keeps any later call from starting over in a directory that has an identity.</summary>
+    public static void MarkFinished(IStorageDirectory root)
+    {
+        if (root.Exists(IncompleteMarkerFileName))
+            root.DeleteMatchingDurably(static name => name == IncompleteMarkerFileName);
     }
 
     /// <summary>Rejects a directory that holds a member or other files. The remains of an interrupted call are accepted.</summary>
@@ -76,7 +89,10 @@ internal static class DataDirectorySeeder
         if (IdentityFile.Read(root) is { } storedIdentity)
         {
             throw DirectoryErrors.WrongDirectory(
-                $"The directory {root.Path} already belongs to node {storedIdentity.NodeId} of cluster {storedIdentity.ClusterId}.");
+                $"The directory {root.Path} already belongs to node {storedIdentity.NodeId} of cluster {storedIdentity.ClusterId}."
+                + (WasSeeded(root) && !StateFileLocator.IsStateInFolder(root, default)
+                    ? " An earlier restore is complete there. Start the member to use its data, or restore into an empty directory."
+                    : ""));
         }
         if (root.List().Except(IgnoredFiles).Any(name => !IsCreatedBySeeding(name) || !root.Exists(IncompleteMarkerFileName)))
             throw NotEmptyError(root);
@@ -85,9 +101,12 @@ internal static class DataDirectorySeeder
     /// <summary>Turns a locked directory back into an unfinished one, if no member has run on it since it was seeded.</summary>
     public static void RevertIfUnused(IStorageDirectory root)
     {
-        if (!WasSeeded(root) || StateFileLocator.IsStateInFolder(root, default) || IdentityFile.Read(root) is not { ExternalLogLocation: null })
+        if (!WasSeeded(root) || StateFileLocator.IsStateInFolder(root, default) || IdentityFile.Read(root) is not { } identity
+            || StartFactReader.RecordedLogPlace(identity) == LogPlace.CustomStore)
             return;
-        using IStorageDirectory logFolder = root.OpenDirectory(LogDirectory.DefaultFolderName);
+        using IStorageDirectory logFolder = LogDirectory.RecordedPath(root, identity) is { } logPath
+            ? LogDirectory.OpenForReading(root, logPath)
+            : root.OpenDirectory(LogDirectory.DefaultFolderName);
         WalVerification log = WalInspector.Verify(logFolder);
         // A member that has run has voted or received entries. If it has released them since, its configuration records the members' disks.
         bool IsUnused(WalGroupInfo group) => PersistedGroupState.Decode(log.GroupStates[group.Group].Span) is { } state
@@ -95,7 +114,7 @@ internal static class DataDirectorySeeder
             && state.BaseConfiguration.Incarnations.IsEmpty;
         if (!log.IsSound || log.Groups.Count == 0 || !log.Groups.All(IsUnused))
             return;
-        WriteMarker(root, log.Groups.Select(static group => new GroupId(group.Group)));
+        WriteMarker(root, log.Groups.Select(static group => new GroupId(group.Group)), $"{RevertedIncarnationPrefix}{identity.Incarnation}\n");
         root.DeleteMatchingDurably(static name => name == LostLogGuard.MarkerFileName);
         root.DeleteMatchingDurably(static name => name == IdentityFile.FileName);
     }
@@ -131,17 +150,30 @@ internal static class DataDirectorySeeder
         WriteMarker(root, groups.Select(static group => group.Group));
     }
 
-    private static void WriteMarker(IStorageDirectory root, IEnumerable<GroupId> groups) => AtomicFileWriter.Write(
-        root, IdentityFile.TemporaryFileName, IncompleteMarkerFileName, Encoding.ASCII.GetBytes(string.Concat(groups.Select(group => $"{group}\n"))),
-        overwrite: true);
+    private static void WriteMarker(IStorageDirectory root, IEnumerable<GroupId> groups, string lastLine = "") => AtomicFileWriter.Write(
+        root, IdentityFile.TemporaryFileName, IncompleteMarkerFileName,
+        Encoding.ASCII.GetBytes(string.Concat(groups.Select(group => $"{group}\n")) + lastLine), overwrite: true);
 
     // No state is placed before the marker is durable, so an incomplete last line can be ignored.
-    private static IEnumerable<GroupId> ReadGroupsFromMarker(IStorageDirectory root)
+    private static string[] ReadMarkerLines(IStorageDirectory root)
     {
+        if (!root.Exists(IncompleteMarkerFileName))
+            return [];
         using IStorageFile marker = root.Open(IncompleteMarkerFileName);
         byte[] bytes = new byte[marker.Length];
         marker.ReadExactly(0, bytes);
-        foreach (string line in Encoding.ASCII.GetString(bytes).Split('\n')[..^1])
+        return Encoding.ASCII.GetString(bytes).Split('\n')[..^1];
+    }
+
+    private static ulong? ReadRevertedIncarnation(IStorageDirectory root) =>
+        ReadMarkerLines(root) is [.., var line] && line.StartsWith(RevertedIncarnationPrefix, StringComparison.Ordinal)
+        && ulong.TryParse(line.AsSpan(RevertedIncarnationPrefix.Length), NumberStyles.None, CultureInfo.InvariantCulture, out ulong incarnation)
+            ? incarnation
+            : null;
+
+    private static IEnumerable<GroupId> ReadGroupsFromMarker(IStorageDirectory root)
+    {
+        foreach (string line in ReadMarkerLines(root))
         {
             if (long.TryParse(line, NumberStyles.None, CultureInfo.InvariantCulture, out long group))
                 yield return new GroupId(group);

@@ -12,17 +12,17 @@ internal static class InitialConfigurationFactory
     /// <param name="group">The group.</param>
     /// <param name="members">The members specified for the group, or empty for all hosts.</param>
     /// <param name="options">The host's options.</param>
-    /// <param name="findAddress">Returns a host's address, or null if the host is unknown.</param>
+    /// <param name="isKnownHost">Whether another host may be named.</param>
     /// <exception cref="RaftKvException">The group's ID or members are invalid for this host.</exception>
     public static NodeId[] ResolveMembers(
-        GroupId group, IReadOnlyCollection<NodeId> members, RaftNodeOptions options, Func<NodeId, EndPoint?> findAddress)
+        GroupId group, IReadOnlyCollection<NodeId> members, RaftNodeOptions options, Func<NodeId, bool> isKnownHost)
     {
         ArgumentNullException.ThrowIfNull(members);
         RequireValidGroupId(group);
         NodeId[] initialMembers = members.Count > 0 ? [.. members.Distinct()] : options.ConfiguredMembersOrSelf();
         foreach (NodeId member in initialMembers)
         {
-            if (member != options.NodeId && findAddress(member) is null)
+            if (member != options.NodeId && !isKnownHost(member))
                 throw InvalidOptionsError($"Member {member} of group {group} is not a host of the cluster.");
         }
         return initialMembers.Contains(options.NodeId)
@@ -44,7 +44,7 @@ internal static class InitialConfigurationFactory
     /// </summary>
     public static Configuration Create(FoundedGroup group, RaftNodeOptions options)
     {
-        NodeId[] members = ResolveMembers(group.Group, group.Members, options, options.Members.GetValueOrDefault);
+        NodeId[] members = ResolveMembers(group.Group, group.Members, options, options.Members.ContainsKey);
         Configuration allVotersConfiguration = Create(members, options, options.Members.GetValueOrDefault);
         LogFormat firstFormat = options.SupportedLogFormats.Min with { Machine = group.MachineFormat ?? options.SupportedLogFormats.Min.Machine };
         return group.Follows is null && group.Learners.Count == 0 && group.MachineFormat is null

@@ -51,12 +51,30 @@ internal sealed class LogDirectory : IDisposable
     /// </summary>
     public static IStorageDirectory OpenExternal(IStorageDirectory dataDirectory, NodeIdentity? identity, string path)
     {
+        if ((dataDirectory as IMountingDirectory)?.OpenMounted(path) is { } mountedFolder)
+            return mountedFolder;
         if (identity?.ExternalLogLocation is not { } location)
             return OsDirectory.Open(path);
         IStorageDirectory? folder = dataDirectory is OsDirectory { IsReadOnly: true } && Directory.Exists(path)
             ? OsDirectory.OpenReadOnly(path)
             : OsDirectory.OpenExisting(path);
         return folder ?? throw DirectoryErrors.LogMissing(dataDirectory, location, $"{Path.GetFullPath(path)} does not exist");
+    }
+
+    /// <summary>Opens a folder outside the data directory without creating it. A missing folder appears empty.</summary>
+    public static IStorageDirectory OpenForReading(IStorageDirectory dataDirectory, string path) =>
+        (dataDirectory as IMountingDirectory)?.OpenMounted(path) ?? OsDirectory.OpenReadOnly(path);
+
+    /// <summary>Deletes the log in an external directory, if it belongs to the data directory with an incarnation.</summary>
+    public static void DeleteIfOwnedBy(IStorageDirectory dataDirectory, string path, ulong incarnation)
+    {
+        using IStorageDirectory logFolder = OpenExternal(dataDirectory, identity: null, path);
+        if (LogOwnerFile.Read(logFolder)?.Incarnation != incarnation)
+            return;
+        using IDisposable logFolderLock = DirectoryErrors.LockOrThrow(logFolder);
+        // The owner file goes last, so that an interrupted call can be repeated.
+        DeleteLog(logFolder);
+        LogOwnerFile.Delete(logFolder);
     }
 
     /// <summary>Verifies a directory and takes ownership of it. Locks it, unless the data directory's lock covers it.</summary>
@@ -89,7 +107,7 @@ internal sealed class LogDirectory : IDisposable
         if (identity.ExternalLogLocation is not { CustomStoreLogIdentity: null } location)
             return null;
         using IStorageDirectory defaultFolder = dataDirectory.OpenDirectory(DefaultFolderName);
-        using IStorageDirectory logFolder = OsDirectory.OpenReadOnly(location.Path);
+        using IStorageDirectory logFolder = OpenForReading(dataDirectory, location.Path);
         // An operator has moved the log back into the data directory.
         if (LogOwnerFile.Read(defaultFolder) is not null && LogOwnerFile.Read(logFolder) is null)
             return null;
@@ -124,6 +142,7 @@ internal sealed class LogDirectory : IDisposable
         LogOwnerFile owner = new(identity.Incarnation, _dataDirectory.Path, IsMoveComplete: true);
         if (!_isDefaultLocation && identity.ExternalLogLocation is null)
         {
+            DeleteOwnerFileOfEarlierMove();
             (owner with { IsMoveComplete = false }).Write(LogFolder);
             CopyOrCreateLog(options);
         }
@@ -139,7 +158,14 @@ internal sealed class LogDirectory : IDisposable
         }
         if (storedOwner != owner)
             owner.Write(LogFolder);
-        DeleteDefaultLog(_dataDirectory);
+        DeleteCopyInDataDirectory();
+    }
+
+    /// <summary>If the log is outside the data directory, durably deletes what its move has left in <c>wal</c>.</summary>
+    public void DeleteCopyInDataDirectory()
+    {
+        if (!_isDefaultLocation)
+            DeleteDefaultLog(_dataDirectory);
     }
 
     public void Dispose()
@@ -150,11 +176,10 @@ internal sealed class LogDirectory : IDisposable
 
     private static void DeleteLog(IStorageDirectory directory)
     {
-        string[] logFileNames = ListLogFiles(directory);
-        foreach (string name in logFileNames)
+        foreach (string name in ListLogFiles(directory))
             directory.Delete(name);
-        if (logFileNames.Length > 0)
-            directory.Flush();
+        // Flush even if nothing was deleted, because the previous process may have ended before its flush.
+        directory.Flush();
     }
 
     private static void CopyFile(IStorageDirectory from, IStorageDirectory to, string name)
@@ -180,14 +205,22 @@ internal sealed class LogDirectory : IDisposable
             : ownerFile.Incarnation != identity?.Incarnation ? LogOwner.OtherMember
             : ownerFile.IsMoveComplete ? LogOwner.ThisMember
             : LogOwner.UnfinishedMove;
+        bool hasLog = ListLogFiles(LogFolder).Length > 0;
+        string? otherPart = owner != LogOwner.OtherMember && (hasLog || ownerFile is not null)
+            ? SplitLogDetector.FindOtherPart(_dataDirectory, identity, LogFolder, _isDefaultLocation)
+            : null;
         LogLocationFacts facts = new(
-            StartFactReader.RecordedLogPlace(identity), _isDefaultLocation ? LogPlace.DataDirectory : LogPlace.OtherFolder, owner,
-            HasLog: ListLogFiles(LogFolder).Length > 0);
+            StartFactReader.RecordedLogPlace(identity), _isDefaultLocation ? LogPlace.DataDirectory : LogPlace.OtherFolder, owner, hasLog,
+            IsSplit: otherPart is not null);
         if (StartPolicy.PlanLogLocation(facts) is not { IsRefusal: true } refusal)
             return;
         throw refusal.Reason switch
         {
             StartReason.LogOfOtherMember => DirectoryErrors.WrongDirectory(DescribeOtherOwner(identity, ownerFile!)),
+            StartReason.SplitLog => DirectoryErrors.WrongDirectory(
+                $"The log of the member in {_dataDirectory.Path} is split between {LogFolder.Path} and {otherPart}, probably because a move was "
+                + "interrupted. Nothing was changed. Finish moving all files into one of these folders, and start the member with the setting for "
+                + "that folder. If one of them holds only an old copy of the log, move that copy aside instead."),
             StartReason.LogNotAtItsLocation => DirectoryErrors.LogMissing(_dataDirectory, identity!.ExternalLogLocation!, facts.HasLog
                 ? $"the log in {LogFolder.Path} lacks the file that names its owner"
                 : $"{LogFolder.Path} holds no log segments (*.wal)"),
@@ -217,6 +250,16 @@ internal sealed class LogDirectory : IDisposable
         return $"The log directory {LogFolder.Path} belongs to another data directory, which was last at {owner.DataDirectory}. {remedy}";
     }
 
+    // It remains if a start was interrupted just after the log had been moved back, and would keep wal from being emptied.
+    private void DeleteOwnerFileOfEarlierMove()
+    {
+        using IStorageDirectory defaultFolder = _dataDirectory.OpenDirectory(DefaultFolderName);
+        if (LogOwnerFile.Read(defaultFolder) is { IsMoveComplete: true })
+            LogOwnerFile.Delete(defaultFolder);
+        else
+            defaultFolder.Flush();
+    }
+
     private void CopyOrCreateLog(WalOptions options)
     {
         DeleteLog(LogFolder);
@@ -225,7 +268,7 @@ internal sealed class LogDirectory : IDisposable
         foreach (string name in logFileNames)
             CopyFile(defaultFolder, LogFolder, name);
         if (logFileNames.Length == 0)
-            WriteAheadLog.Open(LogFolder, options).Dispose();
+            WriteAheadLog.OpenUnguarded(LogFolder, options).Dispose();
         LogFolder.Flush();
     }
 }

@@ -34,13 +34,13 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         WriteAheadLog log;
         try
         {
-            log = WriteAheadLog.Open(directory, options);
+            log = WriteAheadLog.OpenUnguarded(directory, options);
         }
         catch (StorageCorruptException corruption) when (!StartPolicy.PlanLog(new LogFacts(LogCondition.Unreadable, others)).IsRefusal)
         {
             Quarantine(directory);
             corruptionError = corruption;
-            log = WriteAheadLog.Open(directory, options);
+            log = WriteAheadLog.OpenUnguarded(directory, options);
         }
         return FinishOpening(
             log, corruptionError, number, () => directory.List().Any(name => name.Contains(QuarantineSuffix, StringComparison.Ordinal)));

@@ -51,7 +51,7 @@ internal static class SharedLogSeparator
     {
         using IStorageDirectory folder = root.OpenDirectory($"shared-log-{walGroupId - WalGroupIdMapper.FirstReservedId}");
         DataDirectory.DeleteAllFiles(folder);
-        using WriteAheadLog copy = WriteAheadLog.Open(
+        using WriteAheadLog copy = WriteAheadLog.OpenUnguarded(
             folder, new WalOptions { SegmentBytes = 1 << 20, PreparesAhead = false, Identity = log.Identity });
         WalBatch batch = new();
         batch.SetState(group.Value, log.State(walGroupId).Span);

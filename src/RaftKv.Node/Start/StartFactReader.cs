@@ -25,12 +25,13 @@ internal static class StartFactReader
         { BindingError = bindingError };
         try
         {
-            return facts with { Identity = Compare(IdentityFile.ReadLatest(root), options) };
+            facts = facts with { Identity = Compare(IdentityFile.ReadLatest(root), options) };
         }
         catch (Exception error) when (error is StorageException or RaftKvException)
         {
             return facts with { Identity = IdentityCondition.Unreadable, ReadError = error };
         }
+        return facts with { IsPartial = !facts.HasUnfinishedRestore && PartialDirectoryDetector.IsPartial(root) };
     }
 
     /// <summary>Returns the place that an identity records for the log.</summary>

@@ -12,6 +12,7 @@ internal static class StartRefusals
     {
         StartReason.LocalStore => LocalStore(root.Path),
         StartReason.UnfinishedRestore => UnfinishedRestore(root.Path),
+        StartReason.PartialDirectory => PartialDirectory(root.Path),
         StartReason.UnreadableIdentity => facts.ReadError!,
         StartReason.UnreadableBinding => facts.BindingError!,
         _ => DirectoryErrors.WrongDirectory(DescribeIdentity(reason, IdentityFile.ReadLatest(root)!, root.Path, options)),
@@ -27,6 +28,10 @@ internal static class StartRefusals
 
     public static RaftKvException UnfinishedRestore(string path) => DirectoryErrors.WrongDirectory(
         $"A restore into {path} has failed or was interrupted. Repeat it. To start empty instead, use another directory.");
+
+    public static RaftKvException PartialDirectory(string path) => RaftGroupLog.DamagedLogError(
+        $"The directory {path} holds only some of a member's files, and its log (*.wal) is missing. If a move or a copy was interrupted, finish it. "
+        + NodeErrorFactory.LostFilesAdvice);
 
     public static RaftKvException ForLog(StartReason reason, IStorageDirectory root, IStorageDirectory logFolder) => RaftGroupLog.DamagedLogError(
         reason == StartReason.LostIdentity ? DirectoryErrors.DescribeLostIdentity(root.Path) : LostLogGuard.DescribeLoss(root, logFolder));

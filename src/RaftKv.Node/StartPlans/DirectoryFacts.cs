@@ -23,6 +23,9 @@ internal sealed record DirectoryFacts(
     bool HasServerData = false, bool HasLocalStore = false, bool HasUnfinishedRestore = false, IdentityCondition Identity = default,
     bool HasUnfinishedForce = false, bool CannotRaiseRevision = false, bool HasUnreadableBinding = false, bool UsesDiscovery = false)
 {
+    /// <summary>Whether it has only an identity, or only a member's state, and nothing of the log.</summary>
+    public bool IsPartial { get; init; }
+
     /// <summary>Why the identity is unreadable.</summary>
     public Exception? ReadError { get; init; }
 

@@ -26,4 +26,6 @@ internal enum LogOwner
 /// <param name="Configured">The place that the settings name.</param>
 /// <param name="Owner">The owner of the configured place.</param>
 /// <param name="HasLog">Whether the configured place holds a log.</param>
-internal sealed record LogLocationFacts(LogPlace Recorded, LogPlace Configured, LogOwner Owner = LogOwner.Unknown, bool HasLog = false);
+/// <param name="IsSplit">Whether the configured place holds only some of the log's files, and another folder has the others.</param>
+internal sealed record LogLocationFacts(
+    LogPlace Recorded, LogPlace Configured, LogOwner Owner = LogOwner.Unknown, bool HasLog = false, bool IsSplit = false);

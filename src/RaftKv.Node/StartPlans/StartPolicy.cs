@@ -35,6 +35,9 @@ internal static class StartPolicy
         // Without it, the member could agree to a second list of initial members. Next step: delete the file.
         { HasUnreadableBinding: true, UsesDiscovery: true } => new(Refuse, UnreadableBinding),
 
+        // A move or a copy was interrupted. Next step: finish it.
+        { IsPartial: true } => new(Refuse, PartialDirectory),
+
         // Stage 4 decides about a missing identity.
         _ => new(Resume),
     };
@@ -51,6 +54,9 @@ internal static class StartPolicy
 
         // A member whose "identity" is missing cannot recognize its own log in LogDirectory or a custom store, so it ends here too.
         { Owner: LogOwner.OtherMember } => new(Refuse, LogOfOtherMember),
+
+        // A manual move was interrupted. Nothing is lost, so other members never repair this. Next step: finish the move.
+        { IsSplit: true } => new(Refuse, SplitLog),
 
         // The log or its file "owner" is missing from LogDirectory, or the custom store is empty. The disk may only be unmounted, so other members
         // never repair this. Next step: mount the disk, or move both directories aside and start empty.

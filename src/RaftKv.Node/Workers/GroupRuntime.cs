@@ -71,6 +71,8 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         storeMachine?.Erasure.AttachLogEraser(_logEraser);
         storeMachine?.Integrity.PauseMaintenanceOnDamage();
         DiskSpace = new GroupDiskSpace(id, host, _machineRunner.DiskSpaceGuard);
+        // A store that the application has opened itself may be elsewhere.
+        OpenStateFile = storeMachine is not null && File.Exists(entryStore.StatePath) ? entryStore.StatePath : null;
         LogShare = new GroupLogShare(entryStore, _machineRunner);
         _driverFactory = new NodeDriverFactory(id, options, host, entryStore, _machineRunner, _logSink, StatusPublisher, DiskSpace)
         {
@@ -90,6 +92,11 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     /// <summary>Whether, at opening, the group still had its initial members, and these were configured instead of discovered.</summary>
     public required bool IsConfiguredInitialMember { get; init; }
+
+    /// <summary>Whether this run of the group begins with initial members that its log does not have yet.</summary>
+    public required bool IsBootstrapping { get; init; }
+
+    public string? OpenStateFile { get; }
 
     /// <inheritdoc cref="NodeDriverFactory.RecoveryPlan"/>
     public StartPlan RecoveryPlan => _driverFactory.RecoveryPlan;
@@ -171,6 +178,26 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     /// <exception cref="RaftKvException">The start is refused.</exception>
     public Task ConfirmStartAsync(CancellationToken cancellationToken) =>
         _driverFactory.SplitBrain is { PendingRefusal: not null } records ? AwaitProofAsync(records, cancellationToken) : Task.CompletedTask;
+
+    /// <summary>After <see cref="Start"/>, waits until a new group's initial members are durable. Closes the group if that fails.</summary>
+    /// <exception cref="RaftKvException">The log cannot be written, so it is unknown whether it has the group.</exception>
+    public async Task StoreInitialMembersAsync(CancellationToken cancellationToken)
+    {
+        if (!IsBootstrapping)
+            return;
+        _host.LogWriteWorker.EnqueueInitialState(_logSink);
+        await _host.LogWriteWorker.DrainAsync(_logSink, out Task writesDoneTask).OrCanceled(cancellationToken).WhenEnded().InPlace();
+        if (writesDoneTask.IsCompleted)
+            return;
+        string? diskFullReason = _host.LogWriteWorker.DiskFullReason;
+        await DisposeAsync().InPlace();
+        cancellationToken.ThrowIfCancellationRequested();
+        RaftKvException cause = _host.Fault ?? NodeErrorFactory.Stopped();
+        throw new RaftKvException(
+            $"Group {Id} was not started, and may or may not be stored on this host: {(diskFullReason ?? cause.Message).TrimEnd('.')}. "
+            + "Remove the cause, and call StartGroupAsync again.", WriteOutcome.Unknown, null, cause.InnerException)
+        { Error = diskFullReason is null ? cause.Error : RaftKvError.NoSpace };
+    }
 
     public void Post(NodeInput input)
     {

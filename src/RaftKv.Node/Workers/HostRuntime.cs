@@ -31,6 +31,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     private volatile RaftKvException? _fault;
     private readonly ConcurrentDictionary<GroupId, IHostedGroup> _groups = new();
     private readonly ClusterConflictReporter _conflictReporter;
+    private readonly DeletedFileMonitor? _deletedFileMonitor;
     private ITimer? _tickTimer;
 
     // Owned by the timer: when it last tried to free space for the log, and whether the shortage has been logged.
@@ -95,6 +96,8 @@ internal sealed class HostRuntime : IHostMetricsSource
         {
             PostTogether = Loop.PostTogether,
         };
+        if (directory.CreateDeletedFileDetector(log, () => Groups.Select(static group => group.OpenStateFile).OfType<string>()) is { } detector)
+            _deletedFileMonitor = new DeletedFileMonitor(detector, WorkThreads, _clock);
         Metrics.RegisterGauges(this);
         if (options.AllowsUnauthenticatedMembers && MemberAccessValidator.FindOpenEndpoint(options) is { } openEndpoint)
             NodeLog.OpenToAnybody(Logger, options.NodeId, openEndpoint);
@@ -331,6 +334,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         Discovery?.Tick();
         LogCompactor?.QueueCompactionIfLogChanged();
         StateMachineReadThreads.AddThreadIfBlocked();
+        _deletedFileMonitor?.Tick();
         if (_isLogOutOfRoom || !Log.HasRoom)
             FreeLogSpace();
     }

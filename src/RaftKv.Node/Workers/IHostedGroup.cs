@@ -22,6 +22,9 @@ internal interface IHostedGroup : IGroupMetricsSource
     /// <summary>Whether the group's log still has entries that an erasure must remove.</summary>
     bool HasLogEntriesToErase { get; }
 
+    /// <summary>The path of a file that the state machine keeps open and writes to, or null if the library knows of none.</summary>
+    string? OpenStateFile { get; }
+
     /// <summary>The group's part of a shared log.</summary>
     GroupLogShare LogShare { get; }
 

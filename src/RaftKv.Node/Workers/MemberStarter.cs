@@ -86,6 +86,7 @@ internal static class MemberStarter
         {
             IsConfiguredInitialMember = recorded is { HasUnchangedMembers: true } && recorded.LatestConfiguration.IsMember(options.NodeId)
                 && !BootstrapProposalFile.Exists(host.RootDirectory),
+            IsBootstrapping = plan.Action == StartAction.Bootstrap,
         };
         if (StartPolicy.StopsWhenClaimed(facts.Setting, ownsHost))
             SoleMemberBootstrapGuard.StopWhenClaimed(group);
@@ -117,6 +118,7 @@ internal static class MemberStarter
         WalOptions logOptions = new() { KeepWhatFollowsDamage = true, SegmentBytes = options.LogSegmentBytes, SpareSegmentsMax = 1 };
         logOptions = options.TestHooks?.Intercept(logOptions) ?? logOptions;
         directory.RelocateLog(identity, logOptions);
+        DataDirectorySeeder.MarkFinished(directory.Root);
         Scheduler scheduler = Scheduler.FromTimeProvider(options.TimeProvider);
         long openId = options.TestHooks?.LogOpenId ?? scheduler.NextRandom();
         (WriteAheadLog log, Exception? unreadable) = directory.OpenLog(logOptions, StartFactReader.CountOtherMembers(options, identity), openId);

@@ -4,7 +4,7 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Testing.Disk;
 
 /// <summary>A handle to a directory of a <see cref="SimulatedDisk"/>. It is valid until the machine crashes.</summary>
-internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryEntries entries) : IStorageDirectory
+internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryEntries entries) : IMountingDirectory
 {
     private readonly int _bootNumber = disk.BootNumber;
     private bool _hasFlushFailed;
@@ -94,6 +94,10 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
             return new SimulatedDirectory(disk, SimulatedDisk.GetOrAddSubdirectory(entries, name));
         }
     }
+
+    // A subdirectory represents another disk.
+    public IStorageDirectory? OpenMounted(string path) =>
+        ListDirectories().FirstOrDefault(name => path == "/" + entries.PathOf(name)) is { } mounted ? OpenDirectory(mounted) : null;
 
     public void Flush()
     {

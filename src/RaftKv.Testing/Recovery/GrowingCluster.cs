@@ -82,6 +82,13 @@ internal sealed class GrowingCluster
     /// <summary>Stops a running member, and prepares its directory from another member's checkpoint, or from nothing.</summary>
     public static void Seed(SimulatedCluster cluster, SimulatedNode node, SimulatedNode? source)
     {
+        PrepareSeeding(cluster, node, source)();
+        node.Disk.Crash();
+    }
+
+    /// <summary>As <see cref="Seed"/>, but only empties the directory, and returns the call that prepares it.</summary>
+    public static Action PrepareSeeding(SimulatedCluster cluster, SimulatedNode node, SimulatedNode? source)
+    {
         RaftNodeOptions running = node.ProcessOptions!;
         DeleteDirectory(node);
         SimulatedClusterOptions withoutPeers = new()
@@ -91,9 +98,9 @@ internal sealed class GrowingCluster
             OpenMachine = cluster.Options.OpenMachine,
             ForcedClusterId = cluster.Options.ForcedClusterId,
         };
-        RaftNodeOptions options =
+        RaftNodeOptions CreateOptions() =>
             withoutPeers.CreateNodeOptions(node, isInitialMember: true, running.TimeProvider, running.TestHooks, running.OpenTransport);
-        ClusterRecovery.Found(options, _ =>
+        return () => ClusterRecovery.Found(CreateOptions(), _ =>
         {
             foreach (string path in source?.Disk.Files() ?? [])
             {
@@ -102,7 +109,6 @@ internal sealed class GrowingCluster
             }
             return source?.Machine!.Durable ?? LogPosition.Zero;
         });
-        node.Disk.Crash();
     }
 
     /// <summary>Returns a running member's list, if the member knows that it is committed.</summary>

@@ -37,7 +37,7 @@ internal static class SalvageChecker
             survivor.Cluster.ActiveCheckers.Add(typeof(SalvageChecker));
             Require(disk.Writes == writes, fault, "the source was changed");
 
-            using MvccStore copy = MvccStore.Open(target, ExpectedStateLedger.StoreOptions);
+            using MvccStore copy = MvccStore.OpenUnguarded(target, ExpectedStateLedger.StoreOptions);
             using MvccReadTransaction view = copy.BeginRead();
             ComparableStoreContents actual = ComparableStoreContents.Read(view, copy.Applied.Index);
             bool hasEverything = actual.Revision == stored.Revision && actual.HasSameDataAs(stored);
@@ -73,7 +73,8 @@ internal static class SalvageChecker
     {
         using IStorageDirectory folder = disk.Root.OpenDirectory(DataDirectoryNames.LogFolder);
         // Closing the log marks its end. Damage to the last write would otherwise look like a crash, which nothing can report.
-        WriteAheadLog.Open(folder, new WalOptions { KeepWhatFollowsDamage = true, PreparesAhead = false, SegmentBytes = 64 << 10 }).Dispose();
+        WriteAheadLog.OpenUnguarded(folder, new WalOptions { KeepWhatFollowsDamage = true, PreparesAhead = false, SegmentBytes = 64 << 10 })
+            .Dispose();
         (string File, long Offset)[] entries =
         [
             .. from segment in WalInspector.Verify(folder).Segments

@@ -43,7 +43,8 @@ internal sealed class SurvivorDisk : ICommandResults
     public ComparableStoreContents? ComputeExpectedState(LogIndex? through = null)
     {
         IStorageDirectory root = _disk.CopyWithOnlyFlushedData().Root;
-        using WriteAheadLog log = WriteAheadLog.Open(root.OpenDirectory(DataDirectoryNames.LogFolder), new() { KeepWhatFollowsDamage = true });
+        using WriteAheadLog log =
+            WriteAheadLog.OpenUnguarded(root.OpenDirectory(DataDirectoryNames.LogFolder), new() { KeepWhatFollowsDamage = true });
         EntryStore entries = new(log, default, Raft.Membership.Configuration.Empty);
         RaftRestore restored = entries.Restore(Member, ReadCheckpointPosition(root));
         if (restored.Last < _acknowledgedIndex)

@@ -1,5 +1,6 @@
 using RaftKv.Node;
 using RaftKv.Node.Persistence;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Storage;
 
@@ -12,6 +13,9 @@ namespace RaftKv.Testing.World;
 internal sealed class PlacedGroupReplicas(SimulatedCluster cluster, GroupId id, long checkpointBytes)
 {
     private readonly SortedDictionary<NodeId, Replica> _replicas = [];
+
+    // The hosts whose call to start the group has returned. After a restart they join it, as the guide says.
+    private readonly HashSet<NodeId> _startedHosts = [];
     private long _commandCountMax;
 
     public GroupId Id => id;
@@ -61,6 +65,7 @@ internal sealed class PlacedGroupReplicas(SimulatedCluster cluster, GroupId id, 
         else if (HostsToForget.Contains(host.Id))
         {
             cluster.TraceEvent(host.Id, "forgets group", id.Value);
+            _startedHosts.Remove(host.Id);
             groups.PrepareForget(id)();
             HostsToForget.Remove(host.Id);
             Require(!groups.Stored.Contains(id), host, "is still stored after it was forgotten");
@@ -108,9 +113,25 @@ internal sealed class PlacedGroupReplicas(SimulatedCluster cluster, GroupId id, 
             Require(++openCount == 1, host, "has a corrupt checkpoint, and the simulation did not cause the corruption");
             return machine;
         });
-        cluster.TraceEvent(host.Id, InitialMembers is null ? "joins group" : "starts group", id.Value);
-        Func<RaftNode> open = InitialMembers is { } members ? groups.PrepareStart(id, members, openMachine) : groups.PrepareJoin(id, openMachine);
-        _replicas[host.Id] = new Replica(open(), machine, host.BootNumber);
+        bool hasStarted = _startedHosts.Contains(host.Id);
+        Require(!hasStarted || groups.Stored.Contains(id), host, "is not stored, although the call that started it has returned");
+        NodeId[]? members = hasStarted ? null : InitialMembers;
+        cluster.TraceEvent(host.Id, members is null ? "joins group" : "starts group", id.Value);
+        RaftNode node = (members is null ? groups.PrepareJoin(id, openMachine) : groups.PrepareStart(id, members, openMachine))();
+        _replicas[host.Id] = new Replica(node, machine, host.BootNumber);
+        if (members is not null && !IsDeleted)
+            _ = FinishStartAsync(host, groups, node);
+    }
+
+    // A start that fails has stopped the node, which Supervise then judges.
+    private async Task FinishStartAsync(SimulatedNode host, HostGroupTable groups, RaftNode node)
+    {
+        Task start = node.Runtime.StoreInitialMembersAsync(CancellationToken.None);
+        await start.WhenEnded().InPlace();
+        if (start.Exception is not null || host.Disk.IsOff || host.HostGroups != groups)
+            return;
+        Require(groups.Stored.Contains(id), host, "is not stored when the call that starts it returns");
+        _startedHosts.Add(host.Id);
     }
 
     // After a failed disk operation the application exits, and its supervisor restarts it. The cluster checks that the failure was injected.

@@ -126,6 +126,7 @@ public sealed class SimulatedClusterOptions
             ClusterId = ForcedClusterId ?? NodeDefaults.ClusterId,
             StoreRecovery = ForcedClusterId is null ? null : ForcedClusterStore.CreateNodeOptions(new()).StoreRecovery,
             Storage = node.Disk.Root,
+            LogDirectory = node.LogDirectory,
             Members = Enumerable.Range(1, isInitialMember && Peers is null ? Members : 0).Select(static id => new NodeId(id))
                 .ToDictionary(static id => id, SimulatedCluster.AddressOf),
             JoinsExisting = !isInitialMember && Peers is null,

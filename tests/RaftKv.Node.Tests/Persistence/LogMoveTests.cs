@@ -3,6 +3,7 @@ using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Wal;
 using RaftKv.Testing.Disk;
+using RaftKv.Testing.Recovery;
 
 namespace RaftKv.Node.Tests.Persistence;
 
@@ -35,6 +36,12 @@ public sealed class LogMoveTests
 
         Assert.True(explorer.Moments > 15);
     }
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(100, Traits = ["Category", "Long"])]
+    public void Interrupted_restores_and_moves_lose_no_write_in_the_simulator(int seeds) =>
+        Assert.Equal("", string.Join('\n', Enumerable.Range(1, seeds).Select(static seed => LogMoveStory.Run((ulong)seed)).OfType<string>()));
 
     private static void Use(SimulatedDisk disk, bool isOutside, Action<WriteAheadLog> use)
     {

@@ -59,6 +59,9 @@ internal sealed class HostCluster : IAsyncDisposable
         _members[new NodeId(host)] = (_ports[host] = new ReservedPort()).Address;
     }
 
+    /// <summary>Leaves a host out of the settings of the hosts that start from now on.</summary>
+    public void RemoveFromSettings(long host) => _members.Remove(new NodeId(host));
+
     public async Task StartHostAsync(long host, IStorageDirectory? storage = null)
     {
         _hosts[host] = await NodeHost.OpenAsync(Options(host, storage, _ports[host].Bind()));

@@ -24,6 +24,7 @@ internal sealed class GroupLogSink(
     private readonly List<Ready> _readyBatch = [];
     private readonly CatchUpReadTracker _catchUpReads = new(logWriteWorker.Throttle);
     private WalBatch? _stagedBatch;
+    private bool _isInBatch;
 
     /// <summary>Null outside a simulation.</summary>
     public INodeTestHooks? TestHooks { get; init; }
@@ -106,12 +107,15 @@ internal sealed class GroupLogSink(
         }
     }
 
-    /// <summary>Adds a Ready to the next write. Returns true for the first one.</summary>
-    public bool AddToBatch(Ready ready)
+    /// <summary>Adds the group to the next write. Returns true if it was not part of it yet.</summary>
+    /// <param name="ready">A Ready to write, or null for only the initial state of a new group.</param>
+    public bool AddToBatch(Ready? ready)
     {
-        Invariant.Check(_stagedBatch is null && (_readyBatch.Count == 0 || ready.Number > _readyBatch[^1].Number));
-        _readyBatch.Add(ready);
-        return _readyBatch.Count == 1;
+        Invariant.Check(_stagedBatch is null && (ready is null || _readyBatch.Count == 0 || ready.Number > _readyBatch[^1].Number));
+        if (ready is not null)
+            _readyBatch.Add(ready);
+        (bool wasInBatch, _isInBatch) = (_isInBatch, true);
+        return !wasInBatch;
     }
 
     public void StageIntoWalBatch(WalBatch batch) => entryStore.Stage(_readyBatch, _stagedBatch = batch);
@@ -131,7 +135,9 @@ internal sealed class GroupLogSink(
     public void OnWriteDurable()
     {
         Invariant.Check(_stagedBatch is { IsDurable: true });
-        _stagedBatch = null;
+        (_stagedBatch, _isInBatch) = (null, false);
+        if (_readyBatch.Count == 0)
+            return;
         long lastReadyNumber = _readyBatch[^1].Number;
         _readyBatch.Clear();
         postInput(new PersistedInput(lastReadyNumber));

@@ -109,6 +109,9 @@ internal sealed class LogWriteWorker
         _jobs.Schedule();
     }
 
+    /// <summary>Queues a write that stores a new group's initial state, if no Ready has done so. It shares the flush of the Readys.</summary>
+    public void EnqueueInitialState(GroupLogSink groupSink) => _jobs.Add(new LogJob(groupSink, null, null, IsInitialState: true));
+
     /// <summary>Queues the release of a group's entries, to run after all earlier jobs. Consecutive releases share a flush.</summary>
     public void EnqueueRelease(GroupLogSink groupSink, LogIndex through) => _jobs.Add(new LogJob(groupSink, null, null, through));
 
@@ -150,11 +153,11 @@ internal sealed class LogWriteWorker
         long batchBytes = 0;
         foreach (LogJob job in jobs)
         {
-            if (job.Ready is not { } ready)
+            if (job is { Ready: null, IsInitialState: false })
                 continue;
-            if (job.GroupSink.AddToBatch(ready))
+            if (job.GroupSink.AddToBatch(job.Ready))
                 _groupsInBatch.Add(job.GroupSink);
-            batchBytes += ready.Persist?.Bytes ?? 0;
+            batchBytes += job.Ready?.Persist?.Bytes ?? 0;
             if (batchBytes < WriteBytesMax)
                 continue;
             await WriteReadyBatchAsync().InPlace();
@@ -236,6 +239,7 @@ internal sealed class LogWriteWorker
             groupSink.OnWriteDurable();
     }
 
-    // A Ready to write, or a release or other work that runs after the Readys queued before it.
-    private readonly record struct LogJob(GroupLogSink GroupSink, Ready? Ready, Action? Work, LogIndex ReleaseThrough = default);
+    // A Ready or an initial state to write, or a release or other work that runs after the writes queued before it.
+    private readonly record struct LogJob(
+        GroupLogSink GroupSink, Ready? Ready, Action? Work, LogIndex ReleaseThrough = default, bool IsInitialState = false);
 }
