@@ -69,7 +69,7 @@ public static class JsonExtensions
         RangeResult result = await store.RangeAsync(range, options, cancellationToken).ConfigureAwait(false);
         KeyValue<T>[] items =
         [
-            .. result.Items.Select(pair => new KeyValue<T>
+            .. result.Items.Select(pair => new KeyValue<T>(pair.Key.Span)
             {
                 Key = pair.KeyText, Value = pair.ValueAs(type)!, CreateRevision = pair.CreateRevision, ModRevision = pair.ModRevision,
             }),

@@ -409,7 +409,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _reader.ThrowIfValueDropped(operation, _proposer.RunDeduplicatedAsync(operation, id, cancellationToken));
 
     /// <summary>
-    /// Revokes a lease like <see cref="ILeases.RevokeAsync"/>, and returns the revision. This is for servers that expose the store.
+    /// Revokes any lease, even one that expiring keys share, and returns the revision. This is for servers that expose the store.
     /// </summary>
     /// <param name="id">The lease.</param>
     /// <param name="cancellationToken">Cancels the wait. The lease may still be revoked.</param>

@@ -98,7 +98,6 @@ public sealed class SecretsTests : IAsyncDisposable
             async () => await client.TransactAsync(guess),
             async () => await client.TransactAsync(Transaction.Always(Operation.Nested(guess), Operation.Put("apple", ""))),
             async () => await client.Leases.GetAsync(lease, withKeys: true),
-            async () => await client.Leases.RevokeAsync(lease),
         ];
         foreach (Func<Task> route in routes)
             Assert.Equal(RaftKvError.AccessDenied, (await Assert.ThrowsAsync<RaftKvException>(route)).Error);
@@ -110,7 +109,7 @@ public sealed class SecretsTests : IAsyncDisposable
         [
             ("kv/range", new { key = Encoding.UTF8.GetBytes(Session) }), ("election/leader", new { name }), ("election/observe", new { name }),
             ("maintenance/snapshot", new { }), ("cluster/member/add", new { peerURLs = (string[])[$"http://{_address}"] }),
-            ("auth/user/add", new { name = "root", password = "mine" }), ("auth/enable", new { }),
+            ("auth/user/add", new { name = "root", password = "mine" }), ("auth/enable", new { }), ("lease/revoke", new { ID = $"{lease}" }),
         ];
         foreach ((string call, object request) in calls)
         {

@@ -135,7 +135,7 @@ public sealed class CacheTests
         Assert.Equal(Value, await cache.GetAsync("k"));
         Assert.Equal(lease, Assert.Single(await host.Store.Leases.ListAsync()));
 
-        await host.Store.Leases.RevokeAsync(lease);
+        await host.Store.RevokeLeaseAsync(lease);
         Assert.Null(await cache.GetAsync("k"));
         await cache.SetAsync("k", Value, session);
         Assert.Equal(Value, await cache.GetAsync("k"));

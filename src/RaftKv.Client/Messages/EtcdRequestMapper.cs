@@ -53,6 +53,7 @@ internal static class EtcdRequestMapper
     public static DeleteRangeRequest ToDeleteRequest(KeyRange range, bool returnPrevious)
     {
         EtcdKeyRange wireRange = EtcdKeyRange.Of(range);
+        range.CheckDeletable();
         return new DeleteRangeRequest { Key = wireRange.Key, RangeEnd = wireRange.End, PrevKv = returnPrevious };
     }
 

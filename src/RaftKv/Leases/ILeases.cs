@@ -35,6 +35,9 @@ public interface ILeases
     ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default);
 
     /// <summary>Revokes a lease, and deletes its keys at one revision.</summary>
+    /// <exception cref="InvalidRequestException">
+    /// The lease is that of a key with a <see cref="PutOptions.TimeToLive"/>, which other keys share. Delete the key instead.
+    /// </exception>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.LeaseNotFound"/>, the lease has expired, was revoked or never existed.
     /// </exception>

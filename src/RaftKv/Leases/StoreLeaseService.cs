@@ -97,8 +97,11 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
     }
 
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
-    public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default) =>
+    public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default)
+    {
+        Transactions.StoreRequestValidator.CheckRevocation(id);
         await _proposer.RunAsync(new RevokeLeaseCommand(id), cancellationToken).InPlace();
+    }
 
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default)

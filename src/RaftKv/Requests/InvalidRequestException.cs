@@ -3,7 +3,7 @@ namespace RaftKv;
 /// <summary>The reason why a request is invalid.</summary>
 public enum RequestError
 {
-    /// <summary>A key is empty.</summary>
+    /// <summary>A key is empty, or the prefix of a delete is.</summary>
     KeyEmpty = 1,
 
     /// <summary>A key is longer than <see cref="KeyValueStoreOptions.KeyBytesMax"/>.</summary>
@@ -26,6 +26,9 @@ public enum RequestError
 
     /// <summary>A time to live is out of range. For a lease, the range is 1 ms to <see cref="Leases.ILeases.TimeToLiveMax"/>.</summary>
     TimeToLiveOutOfRange = 8,
+
+    /// <summary>The lease to revoke is shared by keys that were put with <see cref="PutOptions.TimeToLive"/>.</summary>
+    SharedLease = 9,
 }
 
 /// <summary>The request is invalid, so retrying it cannot succeed. Nothing was changed.</summary>

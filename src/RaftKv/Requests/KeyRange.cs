@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
-using System.Text;
+using RaftKv.Storage.Local;
 
 namespace RaftKv;
 
@@ -33,6 +33,9 @@ public sealed class KeyRange
     /// <summary>Whether the range was created for exactly one key.</summary>
     public bool IsSingle { get; }
 
+    // Whether this is the range of an empty prefix, or a part of it. The prefix is then probably a variable that was not set.
+    private bool HasEmptyPrefix { get; init; }
+
     /// <summary>Exactly one key.</summary>
     [SuppressMessage("Naming", "CA1720", Justification = "The word for one key; no number is near.")]
     public static KeyRange Single(ReadOnlyMemory<byte> key)
@@ -47,10 +50,11 @@ public sealed class KeyRange
     public static KeyRange Single(string key) => SingleWithoutCopy(ToUtf8(key));
 
     /// <summary>Every key that begins with the given bytes; all keys for an empty prefix.</summary>
+    /// <remarks>A delete refuses an empty prefix. To delete all keys, pass <see cref="All"/>.</remarks>
     public static KeyRange Prefix(ReadOnlyMemory<byte> prefix)
     {
         if (prefix.IsEmpty)
-            return All;
+            return new KeyRange(FirstKey, null, isSingle: false) { HasEmptyPrefix = true };
         int lastIncrementableIndex = prefix.Span.LastIndexOfAnyExcept((byte)0xFF);
         if (lastIncrementableIndex < 0)
             return new KeyRange(prefix.ToArray(), null, isSingle: false);
@@ -60,6 +64,7 @@ public sealed class KeyRange
     }
 
     /// <summary>Every key that begins with the given text in UTF-8; all keys for an empty prefix.</summary>
+    /// <inheritdoc cref="Prefix(ReadOnlyMemory{byte})" path="/remarks"/>
     public static KeyRange Prefix(string prefix) => Prefix(ToUtf8(prefix));
 
     /// <summary>Every key at or after the given one.</summary>
@@ -78,8 +83,9 @@ public sealed class KeyRange
     /// <summary>The part of this range after a key, in UTF-8. Use it for the next page in ascending order.</summary>
     /// <param name="key">The last key of the previous page, or null or empty for the whole range.</param>
     /// <remarks>The result never extends beyond this range, so the key may come from an untrusted client.</remarks>
+    /// <exception cref="ArgumentException">The text is the <see cref="KeyValue.KeyText"/> of a key that is not UTF-8.</exception>
     [OverloadResolutionPriority(1)]
-    public KeyRange After(string? key) => After(ToUtf8(key ?? "").AsMemory());
+    public KeyRange After(string? key) => After(EncodePageBound(key));
 
     /// <summary>The part of this range after a key. Use it for the next page in ascending order.</summary>
     /// <inheritdoc cref="After(string)"/>
@@ -88,12 +94,14 @@ public sealed class KeyRange
     /// <summary>The part of this range before a key, in UTF-8. Use it for the next page in descending order.</summary>
     /// <inheritdoc cref="After(string)"/>
     [OverloadResolutionPriority(1)]
-    public KeyRange Before(string? key) => Before(ToUtf8(key ?? "").AsMemory());
+    public KeyRange Before(string? key) => Before(EncodePageBound(key));
 
     /// <summary>The part of this range before a key. Use it for the next page in descending order.</summary>
     /// <inheritdoc cref="After(string)"/>
     public KeyRange Before(ReadOnlyMemory<byte> key) =>
-        key.IsEmpty || (End is { } end && key.Span.SequenceCompareTo(end.Span) >= 0) ? this : Between(Start, key);
+        key.IsEmpty || (End is { } end && key.Span.SequenceCompareTo(end.Span) >= 0)
+            ? this
+            : new KeyRange(Start, key.ToArray(), isSingle: false) { HasEmptyPrefix = HasEmptyPrefix };
 
     /// <summary>Whether the range contains a key.</summary>
     public bool Contains(ReadOnlySpan<byte> key) =>
@@ -102,17 +110,14 @@ public sealed class KeyRange
     /// <summary>The range as text, for messages.</summary>
     public override string ToString()
     {
-        string start = Encoding.UTF8.GetString(Start.Span);
+        string start = KeyTextDecoder.Decode(Start.Span);
         if (IsSingle)
             return start;
-        return End is { } end ? $"[{start}, {Encoding.UTF8.GetString(end.Span)})" : $"[{start}, end)";
+        return End is { } end ? $"[{start}, {KeyTextDecoder.Decode(end.Span)})" : $"[{start}, end)";
     }
 
-    internal static byte[] ToUtf8(string text)
-    {
-        ArgumentNullException.ThrowIfNull(text);
-        return Encoding.UTF8.GetBytes(text);
-    }
+    /// <exception cref="ArgumentException">The text has an unpaired surrogate, which UTF-8 cannot represent.</exception>
+    internal static byte[] ToUtf8(string text) => LocalKeys.Encode(text);
 
     /// <summary>A single key that is not copied. Its bytes must not change while the range is in use.</summary>
     internal static KeyRange SingleWithoutCopy(ReadOnlyMemory<byte> key) => new(key, null, isSingle: true);
@@ -122,6 +127,21 @@ public sealed class KeyRange
     {
         byte[] nextKey = new byte[lastKey.Length + 1];
         lastKey.Span.CopyTo(nextKey);
-        return new KeyRange(nextKey, IsSingle ? [.. Start.Span, 0] : _end, isSingle: false);
+        return new KeyRange(nextKey, IsSingle ? [.. Start.Span, 0] : _end, isSingle: false) { HasEmptyPrefix = HasEmptyPrefix };
     }
+
+    /// <exception cref="InvalidRequestException">The range comes from an empty prefix.</exception>
+    internal void CheckDeletable()
+    {
+        if (HasEmptyPrefix)
+        {
+            throw new InvalidRequestException(RequestError.KeyEmpty,
+                "The prefix to delete is empty, so it matches every key. Pass a prefix, or KeyRange.All if you mean the whole store.");
+        }
+    }
+
+    // The text of a binary key sorts elsewhere than the key, so the next page would skip or repeat keys.
+    private static ReadOnlyMemory<byte> EncodePageBound(string? key) => key is not null && KeyTextDecoder.HasEscapedBytes(key)
+        ? throw new ArgumentException($"The key '{key}' is not UTF-8, so its text cannot mark a page. Pass the key's bytes.", nameof(key))
+        : ToUtf8(key ?? "");
 }

@@ -1,4 +1,6 @@
 using System.Text;
+using System.Text.Json.Serialization;
+using System.Text.Unicode;
 
 namespace RaftKv;
 
@@ -25,7 +27,8 @@ public sealed class KeyValue
     public long Lease { get; init; }
 
     /// <summary>The key read as UTF-8.</summary>
-    public string KeyText => Encoding.UTF8.GetString(Key.Span);
+    /// <remarks>A byte that is not UTF-8 appears as U+FFFD and an escape such as <c>\xE9</c>. Such a text is only for display.</remarks>
+    public string KeyText => KeyTextDecoder.Decode(Key.Span);
 
     /// <summary>The value read as UTF-8.</summary>
     public string ValueText => Encoding.UTF8.GetString(Value.Span);
@@ -38,8 +41,26 @@ public sealed class KeyValue
 /// <typeparam name="T">The type of the value.</typeparam>
 public sealed class KeyValue<T>
 {
+    private readonly byte[]? _binaryKey;
+
+    /// <summary>Creates a pair, for example for a test.</summary>
+    public KeyValue()
+    {
+    }
+
+    internal KeyValue(ReadOnlySpan<byte> key) => _binaryKey = Utf8.IsValid(key) ? null : key.ToArray();
+
     /// <summary>The whole key, read as UTF-8.</summary>
-    public required string Key { get; init; }
+    /// <exception cref="InvalidOperationException">The key is not UTF-8, so no text identifies it. Use <see cref="KeyBytes"/>.</exception>
+    public required string Key
+    {
+        get => _binaryKey is null ? field : throw new InvalidOperationException($"The key '{field}' is not UTF-8. Use KeyBytes instead of Key.");
+        init;
+    }
+
+    /// <summary>The whole key, also if it is not UTF-8.</summary>
+    [JsonIgnore]
+    public ReadOnlyMemory<byte> KeyBytes => _binaryKey ?? KeyRange.ToUtf8(Key);
 
     /// <summary>The value. It is null only if the JSON value <c>null</c> was stored.</summary>
     public required T Value { get; init; }

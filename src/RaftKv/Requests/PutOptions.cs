@@ -29,7 +29,7 @@ public sealed class PutOptions
     /// </value>
     /// <remarks>
     /// The key exists for at least this time after the start of the call. It may expire late by up to 1% of this time plus three seconds.
-    /// Downtime of the cluster counts. It is attached to a lease that other keys share, so do not revoke or renew that lease.
+    /// Downtime of the cluster counts. It is attached to a lease that other keys share, so that lease cannot be revoked.
     /// </remarks>
     public TimeSpan? TimeToLive { get; init; }
 

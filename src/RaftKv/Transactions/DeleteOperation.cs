@@ -6,6 +6,7 @@ public sealed class DeleteOperation : Operation
     internal DeleteOperation(KeyRange keys, bool returnPrevious)
     {
         ArgumentNullException.ThrowIfNull(keys);
+        keys.CheckDeletable();
         Keys = keys;
         ReturnPrevious = returnPrevious;
     }

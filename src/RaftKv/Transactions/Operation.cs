@@ -30,6 +30,7 @@ public abstract class Operation
     public static Operation Put(string key, ReadOnlyMemory<byte> value, PutOptions? options) => Put(KeyRange.ToUtf8(key), value, options);
 
     /// <summary>Deletes every key of a range.</summary>
+    /// <exception cref="InvalidRequestException">The range has an empty prefix. For all keys, pass <see cref="KeyRange.All"/>.</exception>
     public static Operation Delete(KeyRange range, DeleteOptions? options = null) =>
         new DeleteOperation(range, options?.ReturnPrevious ?? false);
 

@@ -1,3 +1,4 @@
+using Grpc.Net.Client;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
 using RaftKv.Transactions;
@@ -57,7 +58,7 @@ public sealed class QueueRetryTests(Homes homes)
         foreach (KeyValue claim in (await store.RangeAsync(KeyRange.Prefix("later/taken/"))).Items)
         {
             Task<QueueItem?> waiting = store.Queues.TakeAsync("later", new WaitOptions { TimeToLive = Homes.LeaseTime }).AsTask();
-            await store.Leases.RevokeAsync(claim.Lease);
+            await RevokeSharedLeaseAsync(home, claim.Lease);
             QueueItem item = (await waiting)!;
             received.Add((item.ValueText, item.Attempt));
             await item.CompleteAsync();
@@ -200,5 +201,17 @@ public sealed class QueueRetryTests(Homes homes)
         await Assert.ThrowsAsync<InvalidRequestException>(() => store.Queues.EnqueueAsync("refused", default, Timeout.InfiniteTimeSpan).AsTask());
         await Assert.ThrowsAsync<InvalidRequestException>(() => store.Queues.TakeAsync("refused", new TakeOptions { AttemptsMax = 0 }).AsTask());
         Assert.False(await store.Queues.DeleteDeadLetterAsync("refused", "7"));
+    }
+
+    // Only a server's API revokes a lease that expiring keys share.
+    private async Task RevokeSharedLeaseAsync(Home home, long lease)
+    {
+        if (await homes.OpenAsync(home) is KeyValueStore member)
+        {
+            await member.RevokeLeaseAsync(lease);
+            return;
+        }
+        using GrpcChannel channel = GrpcChannel.ForAddress(await homes.AddressAsync(home));
+        await new Etcd.Wire.Lease.LeaseClient(channel).LeaseRevokeAsync(new Etcd.Wire.LeaseRevokeRequest { ID = lease });
     }
 }

@@ -248,7 +248,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
             Inspect(view =>
                 leases = [.. from entry in LeaseRecord.ReadAll(view) where entry.Record?.TimeToLiveMillis >= RevokedMillisMin select entry.Id]);
             if (Cluster.Leader is { IsWorking: true } node && new Replica(node, workload.StoreOf(node)) is var leader)
-                await Task.WhenAll(leases.Select(lease => TryAsync(leader, async () => await leader.Store.Leases.RevokeAsync(lease))));
+                await Task.WhenAll(leases.Select(lease => TryAsync(leader, async () => await leader.Store.RevokeLeaseAsync(lease))));
             await workload.PauseAsync(FeatureWorkload.Second);
         }
     }

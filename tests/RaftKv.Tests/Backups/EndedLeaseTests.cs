@@ -28,7 +28,7 @@ public sealed class EndedLeaseTests : IAsyncDisposable
         if (removal == "deleted")
             await store.DeleteAsync("k");
         else if (removal == "revoked")
-            await store.Leases.RevokeAsync(lease);
+            await store.RevokeLeaseAsync(lease);
         _time.Advance(removal == "expired" ? 2 * Month : TimeSpan.FromSeconds(70));
         await Until.True(async () => await store.GetAsync("k") is null, "the key is gone");
         await store.DisposeAsync();
@@ -52,7 +52,7 @@ public sealed class EndedLeaseTests : IAsyncDisposable
         await store.Leases.GrantAsync(Month, 0xabc);
         long revision = (await store.PutAsync("k", "", new PutOptions { Lease = 0xabc })).Revision;
         foreach (long lease in await store.Leases.ListAsync())
-            await store.Leases.RevokeAsync(lease);
+            await store.RevokeLeaseAsync(lease);
         await Task.WhenAll(Enumerable.Range(0, EndedLeaseRingBuffer.CountMax).Select(
             async _ => await store.Leases.RevokeAsync((await store.Leases.GrantAsync(Month)).Id)));
         await store.DisposeAsync();

@@ -82,14 +82,14 @@ public sealed class TimeToLiveTests
         await using KeyValueStore store = await OpenAsync();
         PutOptions options = new() { TimeToLive = Minute };
         await store.PutAsync("a", "", options);
-        await store.Leases.RevokeAsync((await store.GetAsync("a"))!.Lease);
+        await store.RevokeLeaseAsync((await store.GetAsync("a"))!.Lease);
 
         await store.PutAsync("b", "", options);
         RaftKvException slow = await Assert.ThrowsAsync<RaftKvException>(async () => await new SharedLeasePool(store.Leases, _time).WriteAsync(
             [Put],
             async ids =>
             {
-                await store.Leases.RevokeAsync(ids[0]);
+                await store.RevokeLeaseAsync(ids[0]);
                 return await store.PutAsync("c", "", new PutOptions { Lease = ids[0] });
             },
             default));
@@ -113,7 +113,7 @@ public sealed class TimeToLiveTests
         {
             _time.Advance(Minute / 2);
             if (attempts++ == 0)
-                await store.Leases.RevokeAsync(ids[0]);
+                await store.RevokeLeaseAsync(ids[0]);
             return await store.PutAsync("k", "", new PutOptions { Lease = ids[0] });
         }, default);
 
