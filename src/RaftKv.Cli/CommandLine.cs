@@ -1,3 +1,5 @@
+using System.Text;
+
 namespace RaftKv.Cli;
 
 /// <summary>Dispatches the command line. If the program is invoked as <c>etcd</c>, it runs the server without a subcommand.</summary>
@@ -19,6 +21,13 @@ public static class CommandLine
     /// <returns>The process's exit code.</returns>
     public static Task<int> RunAsync(string program, string[] args, Surroundings around)
     {
+        // The runtime has replaced the bytes that are not UTF-8, so different arguments look the same. The argument may be a secret.
+        if (Array.FindIndex(args, static arg => arg.EnumerateRunes().Contains(Rune.ReplacementChar)) is >= 0 and var index)
+        {
+            around.Errors.WriteLine($"Argument {index + 1} is not UTF-8, or contains the replacement character U+FFFD. Convert it to UTF-8. "
+                + "To store other bytes, pass a key with --hex and a value with --file.");
+            return Task.FromResult(2);
+        }
         if (args is [("grpc-proxy" or "gateway") and var proxyCommand, ..])
         {
             around.Errors.WriteLine($"{proxyCommand} is not part of this program. Run etcd's, with this cluster's client URLs as its --endpoints.");

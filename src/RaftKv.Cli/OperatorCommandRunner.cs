@@ -1,5 +1,6 @@
 using System.Collections;
 using System.CommandLine;
+using System.CommandLine.Help;
 using RaftKv.Cli.Live;
 using RaftKv.Cli.Offline;
 using RaftKv.Cli.Settings;
@@ -34,9 +35,13 @@ internal static class OperatorCommandRunner
         ParserConfiguration? parserConfiguration = KeyCommands.CommandNames.Contains(args[0]) || args[0] == "queues"
             ? new() { ResponseFileTokenReplacer = null }
             : null;
-        ParseResult parsed = CreateRootCommand(new CommandOutputWriter(environment.Output, environment.Errors), environment.Variables)
-            .Parse(args, parserConfiguration);
-        if ((CommandLineValidator.FindUnknownOptionError(parsed, args) ?? CommandLineValidator.FindPathError(parsed)) is { } error)
+        RootCommand root = CreateRootCommand(new CommandOutputWriter(environment.Output, environment.Errors), environment.Variables);
+        // The parser's default aliases include /h and /?, which are ordinary keys, values and paths.
+        root.Options.Remove(root.Options.OfType<HelpOption>().Single());
+        root.Options.Add(new HelpOption("--help", "-h", "-?"));
+        ParseResult parsed = root.Parse(args, parserConfiguration);
+        if ((CommandLineValidator.FindUnknownOptionError(parsed, args) ?? CommandLineValidator.FindHelpAmongArgumentsError(parsed)
+            ?? CommandLineValidator.FindPathError(parsed)) is { } error)
         {
             environment.Errors.WriteLine(error);
             return UsageExitCode;

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Help;
 using System.CommandLine.Parsing;
 using System.Text.RegularExpressions;
 using RaftKv.Backups;
@@ -8,6 +9,8 @@ namespace RaftKv.Cli.Tools;
 /// <summary>Finds mistakes that the command-line parser accepts, for every command.</summary>
 internal static class CommandLineValidator
 {
+    private const string DashAdvice = "To pass an argument that begins with a dash, put -- before it.";
+
     private static readonly string[] PathOptionNames = ["--data-dir", "--wal-dir", "--output", "--file", "file"];
 
     private static readonly string[] SecretOptionNames = ["--secret", "--secret-file", "--user", "--key"];
@@ -31,12 +34,19 @@ internal static class CommandLineValidator
                 && OptionNamePattern.Match(token.Value) is { Success: true } optionMatch)
             {
                 return $"{FullCommandName(parsed.CommandResult)} has no option {optionMatch.Groups[1].Value}; --help lists its options. "
-                    + "To pass an argument that begins with a dash, put -- before it.";
+                    + DashAdvice;
             }
             previousToken = token;
         }
         return null;
     }
+
+    /// <summary>Detects a value such as <c>-h</c>, for which the parser would print the help and report success.</summary>
+    /// <returns>The message, or null unless the command has both arguments and a request for help.</returns>
+    public static string? FindHelpAmongArgumentsError(ParseResult parsed) =>
+        parsed.Action is HelpAction && parsed.CommandResult.Children.OfType<ArgumentResult>().Any(static argument => argument.Tokens.Count > 0)
+            ? $"Nothing was done, because an argument asks for help. For the help, run {FullCommandName(parsed.CommandResult)} --help. {DashAdvice}"
+            : null;
 
     /// <summary>
     /// Detects paths that would be misread: an unexpanded tilde, as in <c>--data-dir=~/data</c>, or a bucket URL outside the snapshot commands.
