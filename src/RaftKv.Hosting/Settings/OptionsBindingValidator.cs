@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -29,32 +30,40 @@ internal sealed class OptionsBindingValidator(
     {
         // A new scope creates fresh snapshots, and does not affect the options that the application uses.
         AsyncServiceScope scope = services.CreateAsyncScope();
+        int threadId = Environment.CurrentManagedThreadId;
+        SettingsFailure? conversionFailure = null;
+        // In a collection, the binder catches its own exception and drops the element. Only this event shows that.
+        AppDomain.CurrentDomain.FirstChanceException += OnThrown;
         try
         {
             // Native AOT may be unable to instantiate this type. That fails with any settings, so the failure is never attributed to a setting.
             Type type = typeof(IOptionsSnapshot<>).MakeGenericType(options.ChangeTokenSourceType.GenericTypeArguments);
             configuration.RunWithTrialSettings(
                 settings, reads, () => ((IOptionsSnapshot<object>)scope.ServiceProvider.GetRequiredService(type)).Get(options.Name));
-            return null;
+            return conversionFailure;
         }
         catch (OptionsValidationException failure)
         {
-            return new SettingsFailure(options, failure.Message, [.. failure.Failures]);
+            return conversionFailure ?? new SettingsFailure(options, failure.Message, [.. failure.Failures]);
         }
         catch (Exception failure)
         {
-            // The binder stops at the first value that it cannot convert, and quotes its name.
-            bool namesLastRead = reads.LastName is { } name && settings[name] is not null && Quotes(failure, name);
-            return new SettingsFailure(options, failure.Message, [failure.Message], namesLastRead ? reads.LastName : null);
+            return conversionFailure ?? new SettingsFailure(options, failure.Message, [failure.Message]);
         }
         finally
         {
+            AppDomain.CurrentDomain.FirstChanceException -= OnThrown;
             _ = DisposeInBackgroundAsync(scope, options);
         }
-    }
 
-    private static bool Quotes(Exception? failure, string name) =>
-        failure is not null && (failure.Message.Contains($"'{name}'", StringComparison.OrdinalIgnoreCase) || Quotes(failure.InnerException, name));
+        // The binder throws right after it has read a value that it cannot convert, and quotes the name.
+        void OnThrown(object? sender, FirstChanceExceptionEventArgs thrown)
+        {
+            if (Environment.CurrentManagedThreadId == threadId && thrown.Exception is InvalidOperationException { Message: var message }
+                && reads.LastName is { } name && settings[name] is not null && message.Contains($"'{name}'", StringComparison.OrdinalIgnoreCase))
+                conversionFailure ??= new SettingsFailure(options, message, [message], name);
+        }
+    }
 
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Options are classes, which share their generic code.")]
     private string?[] ListNames(Type sourceType)

@@ -1,4 +1,3 @@
-using System.Text;
 using RaftKv.Coordination;
 using RaftKv.Watch;
 
@@ -20,6 +19,9 @@ internal sealed class SettingsHistory(
     private long _eventsFromRevision;
 
     public StoredSettings Current => current;
+
+    /// <summary>The changes that the watch has delivered. Empty if the settings were loaded instead.</summary>
+    public IReadOnlyList<WatchEvent> WatchedEvents { get; } = knownEvents ?? [];
 
     public bool IsEmpty => firstRevision >= current.Revision;
 
@@ -64,7 +66,7 @@ internal sealed class SettingsHistory(
         }
         return
         [
-            .. _events.Where(change => change.Current is null && isSelected(current.NameOf(Encoding.UTF8.GetString(change.Key.Span))))
+            .. _events.Where(change => change.Current is null && isSelected(current.NameOf(KeyTextDecoder.Decode(change.Key.Span))))
                 .Select(static change => change.Revision).Where(revision => revision >= fromRevision),
         ];
     }

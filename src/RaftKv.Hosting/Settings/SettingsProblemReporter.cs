@@ -18,7 +18,10 @@ internal sealed class SettingsProblemReporter(string? storeKey, ILogger logger)
     /// <summary>The options that have live settings, and that cannot be created.</summary>
     public IReadOnlyList<BoundOptions> InvalidOptions => _invalidOptions;
 
-    public void Report(StoredSettings stored, SettingValues desired, SettingValues published, SettingsTrials trials)
+    /// <summary>Reports the settings that differ from the stored ones, except those that only wait for another.</summary>
+    public void Report(
+        StoredSettings stored, SettingValues desired, SettingValues published, SettingsTrials trials, SettingTransactions transactions,
+        string[] heldBackNames)
     {
         if (!_hasWarnedOfEmptyPart && stored.Names.FirstOrDefault(static name => $":{name}:".Contains("::", StringComparison.Ordinal)) is { } odd)
         {
@@ -26,11 +29,13 @@ internal sealed class SettingsProblemReporter(string? storeKey, ILogger logger)
             HostingLog.SettingNameHasEmptyPart(logger, stored.KeyOf(odd), odd, stored.Prefix);
         }
 
-        string[] refusedNames = published.Differences(desired);
+        string[] refusedNames = [.. published.Differences(desired).Except(heldBackNames, SettingNames.Comparer)];
         HashSet<(string, long, bool)> refusals = [.. refusedNames.Select(name => (name, stored.ModRevisionOf(name), published[name] is not null))];
         foreach ((string name, long revision, bool hasValue) in refusals.Except(_refusals))
         {
             string effect = hasValue ? "its last good value stays in effect" : "the application's default applies, as no good value is known";
+            if (heldBackNames.Length > 0 && transactions.ListCompanions([name], trials).Overlaps(heldBackNames))
+                effect += ", and its options hold back the rest of its transaction";
             HostingLog.SettingRefused(logger, stored.KeyOf(name), revision == 0 ? stored.Revision : revision, effect, Explain(name));
         }
         BoundOptions[] invalidOptions = [.. trials.FailingOptions(published).Where(options => stored.Names.Any(trials.Reads[options].HasRead))];
@@ -51,6 +56,8 @@ internal sealed class SettingsProblemReporter(string? storeKey, ILogger logger)
             if (section.Length > 0 && trials.FindNewViolation(published, tested)?.UnconvertibleName is null
                 && !published.Items.Keys.Any(other => SettingNames.IsIn(other, section)))
                 tested = published.With(refusedNames.Where(other => SettingNames.IsIn(other, section)), desired);
+            if (trials.AddsNoViolation(published, tested))
+                tested = published.With(transactions.ListCompanions([name], trials), desired);
             return trials.FindNewViolation(published, tested) is { } failure
                 ? SettingValueRedactor.Redact(failure, tested, published, trials)
                 : "It depends on another setting that cannot be used.";

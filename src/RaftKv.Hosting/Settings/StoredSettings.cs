@@ -11,7 +11,12 @@ internal sealed class StoredSettings
         Revision = revision;
         // Configuration names are case-insensitive. If several keys map to one name, the last written wins.
         foreach (KeyValue pair in pairs.OrderBy(static pair => pair.ModRevision).ThenBy(static pair => pair.KeyText, StringComparer.Ordinal))
-            _pairsByName[NameOf(pair.KeyText)] = pair;
+        {
+            string name = NameOf(pair.KeyText);
+            // Consul has an empty key for each folder. As a setting, it would be an element without a name.
+            if (!pair.Value.IsEmpty || name is not ([] or [.., ':']))
+                _pairsByName[name] = pair;
+        }
     }
 
     public string Prefix { get; }
@@ -37,7 +42,14 @@ internal sealed class StoredSettings
     /// <summary>The revision of a setting's last put, or 0 if the setting does not exist.</summary>
     public long ModRevisionOf(string name) => _pairsByName.GetValueOrDefault(name)?.ModRevision ?? 0;
 
-    /// <summary>Replaces the values of the selected names with the stored ones. A byte order mark is not part of a value.</summary>
+    /// <summary>Whether a setting existed at a revision, and was put again later.</summary>
+    public bool WasOverwrittenAfter(string name, long revision) =>
+        _pairsByName.GetValueOrDefault(name) is { } pair && pair.CreateRevision <= revision && pair.ModRevision > revision;
+
+    /// <summary>The value without a byte order mark, or null if the setting does not exist.</summary>
+    public string? ValueOf(string name) => _pairsByName.GetValueOrDefault(name)?.ValueText.TrimStart('\uFEFF');
+
+    /// <summary>Replaces the values of the selected names with the stored ones.</summary>
     public SettingValues CopyInto(SettingValues values, Func<string, bool> isSelected) => Names.Union(values.Items.Keys, SettingNames.Comparer)
-        .Where(isSelected).Aggregate(values, (copy, name) => copy.With(name, _pairsByName.GetValueOrDefault(name)?.ValueText.TrimStart('\uFEFF')));
+        .Where(isSelected).Aggregate(values, (copy, name) => copy.With(name, ValueOf(name)));
 }

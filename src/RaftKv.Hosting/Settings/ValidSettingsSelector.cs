@@ -1,28 +1,30 @@
 namespace RaftKv.Hosting.Settings;
 
 /// <summary>Decides which changes apply when the stored settings move from one state to the next.</summary>
-internal sealed class ValidSettingsSelector(SettingsTrials trials)
+internal sealed class ValidSettingsSelector(SettingsTrials trials, SettingTransactions transactions)
 {
     private const int RemovalTrialsMax = 100;
 
-    /// <summary>Returns the target, except that refused settings keep their current values or have none.</summary>
-    public SettingValues Select(SettingValues current, SettingValues target, string[] suspects)
-    {
-        if (trials.FailuresOf(target).Length == 0)
-            return target;
-        SettingValues accepted = new SectionSearch(current, target, trials, trials.AddsNoViolation).Run(suspects);
-        if (trials.FailuresOf(accepted).Length == 0)
-            return accepted;
+    /// <summary>The changes that the last selection left out only because another change of their transaction was refused.</summary>
+    public HashSet<string> HeldBackNames { get; } = new(SettingNames.Comparer);
 
-        // Some options failed before these changes too. They must block nothing, but they may be valid without some of their settings.
-        accepted = new SectionSearch(accepted, target, trials, trials.IsNoWorse).Run(suspects);
-        string[] changedNames = current.Differences(accepted);
-        foreach (BoundOptions options in trials.FailingOptions(accepted).Where(options => changedNames.Any(trials.Reads[options].DependsOn)))
+    /// <summary>Returns the target, except that refused settings and the rest of their transactions keep their current values or have none.</summary>
+    /// <param name="current">The values before the changes.</param>
+    /// <param name="target">The values after all changes.</param>
+    /// <param name="state">The keys that the changes come from.</param>
+    /// <param name="suspects">The names that were refused before.</param>
+    public SettingValues Select(SettingValues current, SettingValues target, StoredSettings state, string[] suspects)
+    {
+        HeldBackNames.Clear();
+        while (true)
         {
-            if (FindValidSubset(options, accepted) is { } subset)
-                accepted = new SectionSearch(subset, target, trials, trials.IsNoWorse).Run();
+            SettingValues accepted = SelectValid(current, target.With(HeldBackNames, current), suspects);
+            int heldBackCount = HeldBackNames.Count;
+            if (accepted != target)
+                HeldBackNames.UnionWith(transactions.ListPrematureChanges(current, accepted, target, state, trials));
+            if (HeldBackNames.Count == heldBackCount)
+                return accepted;
         }
-        return accepted;
     }
 
     /// <summary>If the target has invalid options, applies only the changes that do not concern them. Otherwise applies nothing.</summary>
@@ -44,6 +46,25 @@ internal sealed class ValidSettingsSelector(SettingsTrials trials)
         }
         SettingValues candidate = current.With(changedNames.Except(waiting, SettingNames.Comparer), target);
         return trials.AddsNoViolation(current, candidate) ? candidate : current;
+    }
+
+    private SettingValues SelectValid(SettingValues current, SettingValues target, string[] suspects)
+    {
+        if (trials.FailuresOf(target).Length == 0)
+            return target;
+        SettingValues accepted = new SectionSearch(current, target, trials, trials.AddsNoViolation).Run(suspects);
+        if (trials.FailuresOf(accepted).Length == 0)
+            return accepted;
+
+        // Some options failed before these changes too. They must block nothing, but they may be valid without some of their settings.
+        accepted = new SectionSearch(accepted, target, trials, trials.IsNoWorse).Run(suspects);
+        string[] changedNames = current.Differences(accepted);
+        foreach (BoundOptions options in trials.FailingOptions(accepted).Where(options => changedNames.Any(trials.Reads[options].DependsOn)))
+        {
+            if (FindValidSubset(options, accepted) is { } subset)
+                accepted = new SectionSearch(subset, target, trials, trials.IsNoWorse).Run();
+        }
+        return accepted;
     }
 
     private SettingValues? FindValidSubset(BoundOptions options, SettingValues values)

@@ -11,6 +11,7 @@ internal sealed class ValidatingSettingsPublisher(
 
     // Remembered, because retrying these values would publish them again on every change of another key.
     private readonly List<ListenerRefusal> _listenerRefusals = [];
+    private readonly SettingTransactions _transactions = new();
     private SettingValues _published = SettingValues.Empty;
     private SettingValues _desired = SettingValues.Empty;
 
@@ -23,6 +24,8 @@ internal sealed class ValidatingSettingsPublisher(
     {
         string[] suspects = _published.Differences(_desired);
         _desired = history.Current.CopyInto(_desired, static _ => true);
+        _transactions.RecordEvents(history.WatchedEvents, history.Current);
+        _transactions.RecordPuts(history.Current);
         SettingsTrials trials = new(validator, _listenerRefusals, cancellationToken);
         // The first trial also shows which options read which settings.
         _ = trials.FailuresOf(_desired);
@@ -30,22 +33,27 @@ internal sealed class ValidatingSettingsPublisher(
         Stored = history.Current;
         PublishUnaffectedOptions(history, trials);
         HistorySearchBudget budget = new(trials, _desired.Items.Count);
+        IEnumerable<string> heldBackNames = [];
         // Only a listener knows what it accepts. While it refuses a value, it is offered the previous one, so it never sees an outdated good value.
         for (int fallbacks = 0; fallbacks <= (history.IsEmpty ? 0 : ListenerFallbacksMax); fallbacks++)
         {
-            LastGoodSettingsFinder finder = new(trials, history, budget, history.WithoutDeletedSections(_published), _desired);
+            LastGoodSettingsFinder finder = new(trials, _transactions, history, budget, history.WithoutDeletedSections(_published), _desired);
             SettingValues valid = await finder.FindAsync(suspects).ConfigureAwait(false);
+            heldBackNames = finder.HeldBackNames;
             PublishWhatListenersAccept(valid, history, trials);
             if (_published.Fingerprint == valid.Fingerprint)
                 break;
         }
-        reporter.Report(Stored, _desired, _published, trials);
+        // A listener refuses a transaction as a whole, so any of its keys may be the cause.
+        heldBackNames = heldBackNames.Except(_listenerRefusals.SelectMany(static refusal => refusal.Names), SettingNames.Comparer);
+        reporter.Report(Stored, _desired, _published, trials, _transactions, [.. heldBackNames]);
+        _transactions.ForgetApplied(_published, Stored);
     }
 
     // The search among invalid settings can take seconds, and the other settings must not wait for it.
     private void PublishUnaffectedOptions(SettingsHistory history, SettingsTrials trials)
     {
-        SettingValues unaffected = new ValidSettingsSelector(trials).SelectUnaffected(_published, _desired);
+        SettingValues unaffected = new ValidSettingsSelector(trials, _transactions).SelectUnaffected(_published, _desired);
         int refusalCount = _listenerRefusals.Count;
         PublishWhatListenersAccept(unaffected, history, trials);
         // A listener may accept these values together with the remaining ones.
@@ -78,18 +86,22 @@ internal sealed class ValidatingSettingsPublisher(
         SettingValues rolledBack = new SectionSearch(valid, previous, trials, trials.IsNoWorse).Run();
         SettingValues accepted = valid;
         if (TryPublish(rolledBack))
-            accepted = new SectionSearch(rolledBack, valid, trials, (current, next) => trials.IsNoWorse(current, next) && TryPublish(next)).Run();
+            accepted = new SectionSearch(rolledBack, valid, trials, (current, next) => MayOffer(current, next) && TryPublish(next)).Run();
         else
             HostingLog.ListenerFailed(logger, SettingValueRedactor.Redact(failures[rolledBack.Fingerprint].Error, previous, valid));
         if (_published.Fingerprint != accepted.Fingerprint)
             Publish(accepted);
 
         string[] refusedNames = accepted.Differences(valid);
+        _transactions.RecordListenerRefusal(refusedNames, history.Current);
         foreach ((SettingValues values, Exception error) in failures.Values)
         {
             if (Array.FindAll(refusedNames, name => values[name] == valid[name]) is { Length: > 0 } names)
                 _listenerRefusals.Add(new ListenerRefusal(names, values, SettingValueRedactor.Redact(error.Message, previous, valid)));
         }
+
+        bool MayOffer(SettingValues current, SettingValues next) =>
+            trials.IsNoWorse(current, next) && !_transactions.ListPrematureChanges(current, next, valid, history.Current, trials).Any();
 
         bool TryPublish(SettingValues values)
         {

@@ -58,7 +58,7 @@ public sealed class RefusalTests
             store, static builder => builder.Services.AddOptions<AppOptions>().BindConfiguration("App").Validate(app => app.IsValid()));
         replica.Monitor<AppOptions>().OnChange(static (app, _) => Assert.DoesNotContain("b", app.Tenants.Keys));
 
-        await replica.EditAsync(string.Join(',', "abcde".Select(static id => $"{id}/Plan=p,{id}/Region=r,{id}/Seats=1")), "App/Tenants/");
+        await replica.EditAsync(string.Join(' ', "abcde".Select(static id => $"{id}/Plan=p,{id}/Region=r,{id}/Seats=1")), "App/Tenants/");
 
         Assert.Equal(["a", "c", "d", "e"], replica.Create<AppOptions>().Tenants.Keys);
     }
