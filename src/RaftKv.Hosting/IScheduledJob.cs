@@ -11,9 +11,9 @@ public interface IScheduledJob
     /// after <see cref="JobOptions.Timeout"/>, and when an operator cancels the run.
     /// </param>
     /// <remarks>
-    /// Returning completes the due time, even at shutdown. To leave the work unfinished, throw <see cref="OperationCanceledException"/>.
-    /// Any other exception is logged, and the same due time is retried with backoff. A run that has timed out, or that an operator has canceled,
-    /// always starts again.
+    /// Returning completes the due time, unless the token was canceled. Then nothing is committed, and the run starts again. To complete a run that
+    /// has finished its work during a shutdown, call <see cref="JobRun.MarkFinished"/>. An exception is logged, and the same due time is retried
+    /// with backoff.
     /// </remarks>
     Task RunAsync(JobRun run, CancellationToken cancellationToken);
 }

@@ -26,11 +26,18 @@ public sealed class JobRun
     /// <summary>The functions that were passed to <c>CommitOnCompletion</c> so far. A unit test can run them with <c>TransactAsync</c>.</summary>
     public IReadOnlyList<Func<OptimisticTransaction, Task>> CompletionFunctions => CompletionWrites.Functions;
 
+    /// <summary>Whether the job has called <see cref="MarkFinished"/>.</summary>
+    public bool IsMarkedFinished { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
     internal CompletionTransactionBuilder CompletionWrites { get; } = new();
+
+    /// <summary>Declares that all the work is done, so that returning completes the run even if a shutdown has canceled its token.</summary>
+    /// <remarks>It has no effect if the job throws, or after a timeout, an operator's cancellation or a loss of contact with the cluster.</remarks>
+    public void MarkFinished() => IsMarkedFinished = true;
 
     /// <summary>
     /// Adds a transaction that is committed atomically with the completion, after the job has returned. Its writes happen exactly once for the due
-    /// time. If the job throws, or another replica has taken over, nothing is written.
+    /// time. If the run does not complete, nothing is written.
     /// </summary>
     /// <param name="transaction">The writes to the job's store. If one of its conditions is false, the run fails and is retried.</param>
     /// <remarks>The transactions of several calls are combined into one, so they must not write the same key.</remarks>

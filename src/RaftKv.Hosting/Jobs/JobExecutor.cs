@@ -19,7 +19,7 @@ internal sealed class JobExecutor(
 {
     private static readonly TimeSpan BackoffMax = TimeSpan.FromMinutes(5);
 
-    // An attempt that has lost its registration can still commit if no other replica has taken over.
+    // An attempt that has lost its registration cannot commit. The replica waits so long for its code, so that the retry does not overlap it.
     private static readonly TimeSpan LeaseLostGracePeriod = TimeSpan.FromMinutes(1);
 
     private readonly AttemptSupervisor _supervisor = new(
@@ -69,6 +69,7 @@ internal sealed class JobExecutor(
             Hold = registration,
             Call = cancellationToken => runJob(run, cancellationToken),
             Writes = run.CompletionWrites,
+            IsMarkedFinished = () => run.IsMarkedFinished,
             TryComplete = writes => TryCompleteAsync(startedState, run, writes),
             // During shutdown, the host decides how long the job may take.
             GracePeriodAfterLoss = () => stoppingToken.IsCancellationRequested ? Timeout.InfiniteTimeSpan : LeaseLostGracePeriod,
@@ -87,7 +88,7 @@ internal sealed class JobExecutor(
         return outcome.Failure is null || outcome.Counts;
     }
 
-    // This is tried even during shutdown or after the registration is lost, because a commit avoids repeating finished work.
+    // The work is finished, so this is tried even if the registration has ended since. A commit avoids repeating the work.
     private async Task<bool> TryCompleteAsync(JobState startedState, JobRun run, Transaction writes)
     {
         // On a full store, a run that puts nothing may free space. One that puts must wait like any other write.

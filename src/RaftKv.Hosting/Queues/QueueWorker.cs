@@ -102,6 +102,9 @@ internal sealed class QueueWorker<T>(
 
     private void LogInterruption(QueueItem item, Exception? failure, CancellationToken abortToken)
     {
+        // The release at a shutdown has logged the interruption.
+        if (failure is null && item.WaitEntry.Lease.EndReason == HoldEndReason.Stopping)
+            return;
         // If a claim is gone although it has not expired, someone has deleted it on purpose.
         if (!item.IsHeld && !item.WaitEntry.MayHaveExpired && !abortToken.IsCancellationRequested)
             QueueLog.Canceled(logger, item.Id, queueName, item.Attempt);
@@ -109,19 +112,14 @@ internal sealed class QueueWorker<T>(
             QueueLog.Interrupted(logger, item.Id, queueName, item.Attempt, failure);
     }
 
-    // The reason tells the next handler that no process has crashed, so that it does not delay the item.
+    // The process is about to end, and an attempt that it has not taken back by then counts as a crash.
     private async Task ReleaseAtShutdownAsync(QueueItem item)
     {
+        if (item.IsHeld)
+            QueueLog.Interrupted(logger, item.Id, queueName, item.Attempt, failure: null);
         item.WaitEntry.NotifyStopping();
-        try
-        {
-            await item.AbandonAsync(reason: DeliveryAttemptRecord.ShutdownReason).ConfigureAwait(false);
-        }
-        catch (Exception failure) when (TransientFailureClassifier.IsRequestFailure(failure))
-        {
-            QueueLog.Interrupted(logger, item.Id, queueName, item.Attempt, failure);
-            await item.DisposeAsync().ConfigureAwait(false);
-        }
+        Task resolvedTask = await item.ReleaseUncountedAsync().ConfigureAwait(false);
+        await resolvedTask.ConfigureAwait(false);
     }
 
     private JsonException? DeserializeOrGetError(QueueItem item, out T value)

@@ -61,6 +61,9 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
             QueueTracing.RecordFailure(attempt.Span, failure);
             if (ending == CallEnding.Fenced || failure is AttemptFencedException || !attempt.Hold.IsHeld)
                 return new AttemptOutcome(failure);
+            // Code that follows the host's own token ends before this replica cancels it.
+            if (failure is OperationCanceledException && drainingToken.IsCancellationRequested)
+                return new AttemptOutcome(failure);
             if (ending == CallEnding.TimedOut)
                 return await RespondsAsync(probe).ConfigureAwait(false) ? AttemptOutcome.Failed(failure, null, addsRootCause: false) : new(failure);
             if (AttemptOutcome.CausesOf(failure).FirstOrDefault(cause => TransientFailureClassifier.IsOutage(cause)) is not { } storeFailure)
@@ -92,7 +95,6 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
     private static bool IsNeverCausedByWork(Exception storeFailure) =>
         storeFailure is RaftKvException { Error: RaftKvError.NoSpace or RaftKvError.NoLeader };
 
-    // Code that returns after its hold has ended has no failure here. Its commit decides.
     private async Task<(CallEnding Ending, Exception? Failure)> CallAsync(SupervisedAttempt attempt)
     {
         using CancellationTokenSource supervisionEnded = new();
@@ -104,7 +106,7 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
         });
         Task? timeoutTask = timeout is { } limit ? Task.Delay(limit, clock, supervisionEnded.Token) : null;
         Task? fencedTask = attempt.WaitUntilFenced?.Invoke(supervisionEnded.Token);
-        Task<Exception?> call = StartCall(attempt);
+        Task<(Exception?, bool)> call = StartCall(attempt);
         Task first = await Task.WhenAny(call, holdLost.Task, timeoutTask ?? call, fencedTask ?? call).ConfigureAwait(false);
         if (first != call)
         {
@@ -117,18 +119,22 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
             if (await Task.WhenAny(call, graceTask).ConfigureAwait(false) != call)
                 attempt.OnAbandoned(gracePeriod);
         }
+        bool hasTimedOut = timeoutTask is { IsCompleted: true };
         supervisionEnded.Cancel();
-        Exception? failure = call.IsCompleted ? await call.ConfigureAwait(false) : new OperationCanceledException();
-        // Code that returns because of these cancellations may have done only part of its work.
+        (Exception? failure, bool wasCanceled) = call.IsCompleted ? await call.ConfigureAwait(false) : (new OperationCanceledException(), true);
+        // Code that returns after a cancellation may have done only part of its work.
+        bool hasFinishedAtShutdown = attempt.IsMarkedFinished?.Invoke() == true && attempt.Hold.IsHeldWhileStopping && !hasTimedOut;
+        if (wasCanceled && !hasFinishedAtShutdown && first != timeoutTask)
+            failure ??= new OperationCanceledException();
         return first == timeoutTask ? (CallEnding.TimedOut, new TimeoutException(timeoutMessage, failure))
             : first == fencedTask ? (CallEnding.Fenced, fencedTask.Exception?.InnerException ?? failure ?? new OperationCanceledException())
             : (CallEnding.ByItself, failure);
     }
 
     // The call has its own pool thread, so that code that blocks can be abandoned too.
-    private Task<Exception?> StartCall(SupervisedAttempt attempt)
+    private Task<(Exception? Failure, bool WasCanceled)> StartCall(SupervisedAttempt attempt)
     {
-        TaskCompletionSource<Exception?> completion = new();
+        TaskCompletionSource<(Exception?, bool)> completion = new();
         ExecutionContext? context = ExecutionContext.Capture();
         Scheduler.FromTimeProvider(_storeClock).Post(() => _ = InvokeAsync());
         return completion.Task;
@@ -148,7 +154,7 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
             {
                 failure = thrown;
             }
-            completion.SetResult(failure);
+            completion.SetResult((failure, attempt.Token.IsCancellationRequested));
         }
     }
 

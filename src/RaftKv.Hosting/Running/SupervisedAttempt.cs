@@ -22,6 +22,9 @@ internal sealed class SupervisedAttempt
 
     public required CompletionTransactionBuilder Writes { get; init; }
 
+    /// <summary>Whether the code has declared its work done. Null if it cannot.</summary>
+    public Func<bool>? IsMarkedFinished { get; init; }
+
     /// <summary>Commits writes together with the completion. It returns false if one of their conditions is false.</summary>
     public required Func<Transaction, Task<bool>> TryComplete { get; init; }
 

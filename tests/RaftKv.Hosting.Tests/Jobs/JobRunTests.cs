@@ -102,8 +102,11 @@ public sealed class JobRunTests
     public async Task A_run_that_finishes_during_shutdown_is_not_started_elsewhere()
     {
         await using JobFleet fleet = await CreateAsync(members: 3, "2031-01-02 01:59:59");
-        fleet.Work = static async (_, cancel) =>
+        fleet.Work = static async (run, cancel) =>
+        {
             await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            run.MarkFinished();
+        };
         await fleet.StartAsync();
         fleet.Clock.SetUtcNow(First);
         await Until.True(() => !fleet.Attempts.IsEmpty, "the run has started");

@@ -101,7 +101,37 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
         await stopped;
 
         await using QueueItem? again = await Store.Queues.TakeAsync("mails");
-        Assert.Equal(2, again!.Attempt);
+        Assert.Equal(1, again!.Attempt);
+    }
+
+    [Theory]
+    [InlineData("throws")]
+    [InlineData("returns")]
+    [InlineData("follows the host")]
+    public async Task Rollouts_that_interrupt_an_item_cost_it_no_attempt(string ending)
+    {
+        await EnqueueAsync("a");
+        await (await Store.Queues.TakeAsync("mails"))!.AbandonAsync(reason: "No route.");
+        for (int rollout = 0; rollout < 3; rollout++)
+        {
+            TaskCompletionSource<(int, string?)> started = new();
+            using CancellationTokenSource hostStopping = new();
+            await using TestHost host = await StartAsync(new() { AttemptsMax = 2, TimeToLive = Hour }, async (mail, cancel) =>
+            {
+                started.SetResult((mail.Attempt, mail.PreviousReason));
+                await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, ending == "follows the host" ? hostStopping.Token : cancel)
+                    .ConfigureAwait(ending == "returns" ? ConfigureAwaitOptions.SuppressThrowing : ConfigureAwaitOptions.None);
+            });
+            Assert.Equal((2, "No route."), await started.Task);
+
+            using CancellationTokenSource timeout = new();
+            Task stopped = host.Host.StopAsync(timeout.Token);
+            await (ending == "follows the host" ? hostStopping : timeout).CancelAsync();
+            await stopped;
+
+            QueueStatus status = await Store.Queues.GetStatusAsync("mails");
+            Assert.Equal((1, 0), (status.Ready, status.DeadLetters));
+        }
     }
 
     [Fact]

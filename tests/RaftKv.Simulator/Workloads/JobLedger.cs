@@ -28,6 +28,9 @@ internal sealed class JobLedger(SimulatedApplication app)
             app.Require(!_attempts.Exists(static other => other.IsActive), $"The run for {attempt.Due:O} overlaps another.");
             app.Require(_attempts.TrueForAll(other => other.Token < attempt.Token), $"The fencing token {attempt.Token} has not increased.");
         }
+        app.Require(
+            !_attempts.Exists(other => other.Due == attempt.Due && other.MustCommit?.Invoke() == true),
+            $"The run for {attempt.Due:O} starts again, although it was marked as finished at a shutdown.");
         _attempts.Add(attempt);
     }
 
@@ -52,6 +55,7 @@ internal sealed class JobLedger(SimulatedApplication app)
             app.Require(write.ValueText == $"{last.Token}", $"{due.Key:O} has the writes of attempt {write.ValueText}, but {last.Token} came later.");
             app.Require(!Canceled.Contains(last.Token), $"{due.Key:O} was completed by a canceled attempt.");
             app.Require(last.HasReturned, $"{due.Key:O} was completed by an attempt that did not finish.");
+            app.Require(last.MayCommit, $"{due.Key:O} was completed by an attempt that returned after its token was canceled.");
         }
         app.Require(writesByDueTime.Count == 0, "Writes were committed without a run.");
     }
@@ -64,6 +68,12 @@ internal sealed class JobLedger(SimulatedApplication app)
         public bool HasEnded { get; set; }
 
         public bool HasReturned { get; set; }
+
+        /// <summary>Whether it returned before any cancellation, or was marked as finished at a shutdown and within its timeout.</summary>
+        public bool MayCommit { get; set; }
+
+        /// <summary>Whether no fault excuses a repetition. Null unless it was marked as finished at a shutdown.</summary>
+        public Func<bool>? MustCommit { get; set; }
 
         public bool IsActive => !HasEnded && MayRun();
     }

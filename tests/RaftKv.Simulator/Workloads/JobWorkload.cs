@@ -14,7 +14,7 @@ namespace RaftKv.Simulator.Workloads;
 /// <remarks>
 /// <see cref="JobLedger"/> checks that runs do not overlap and that each is committed once. One wrong clock among three must not make a run early.
 /// After the faults the job must catch up, and run on time by the newest schedule. With <see cref="MissedRuns.RunAll"/>, no due time may be missing.
-/// An operator pauses the job, cancels runs and requests extra ones.
+/// An operator pauses the job, cancels runs and requests extra ones. A run that is canceled throws, returns unfinished, or finishes its work.
 /// </remarks>
 internal sealed class JobWorkload(SimulatedApplication app, string[] settings) : FeatureWorkload
 {
@@ -40,6 +40,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     private bool _hasPeers;
     private bool _mayFollowWrongClock;
     private bool _isFinishing;
+    private bool _redeploys;
 
     public static void Draw(WorkloadPlan plan)
     {
@@ -58,10 +59,10 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
         if (!JobSchedule.TryCreate(Schedules[_scheduleIndex], out JobSchedule? schedule, out string? error))
             throw new SimulationException($"{error}");
         JobDefinition job = new(Name, schedule, _missedRuns, _timeout);
-        JobScheduler scheduler = new(
-            IsolatedDecorator.Around(replica.DecoratedStore), job, $"{replica.Node.Id}", (run, cancel) => RunAsync(replica, run, cancel),
-            replica.Time, new ServiceLogger(app, replica));
         CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(replica.Stopping);
+        JobScheduler scheduler = new(
+            IsolatedDecorator.Around(replica.DecoratedStore), job, $"{replica.Node.Id}", (run, cancel) => RunAsync(replica, run, stop.Token, cancel),
+            replica.Time, new ServiceLogger(app, replica));
         _schedulers.Add((replica, scheduler, stop));
         replica.Services.Add(scheduler.RunAsync(stop.Token, stop.Token));
     }
@@ -77,6 +78,15 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
                 return CancelAsync(operations, replica);
             case ["trigger"]:
                 return operations.RunNowAsync(Name, default);
+            case ["redeploy"]:
+                // Unlike the shutdown of a process, this waits for a run however long it takes. Only scenarios without operators have it.
+                _redeploys = true;
+                foreach ((Replica running, _, CancellationTokenSource stop) in _schedulers.FindAll(static entry => entry.Replica.IsRunning))
+                {
+                    stop.Cancel();
+                    Start(running);
+                }
+                return Task.CompletedTask;
             case ["reschedule"]:
                 // Processes that start from now on have the other schedule.
                 _scheduleIndex = 1;
@@ -163,7 +173,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
         }
     }
 
-    private async Task RunAsync(Replica replica, JobRun run, CancellationToken cancel)
+    private async Task RunAsync(Replica replica, JobRun run, CancellationToken stopping, CancellationToken cancel)
     {
         JobLedger.Attempt attempt = new(run.DueTime, run.FencingToken, () => replica.IsRunning && !cancel.IsCancellationRequested);
         DateTimeOffset now = replica.Time.GetUtcNow().AddMicroseconds(-replica.Node.Conditions.WallClockAheadMicros);
@@ -173,18 +183,29 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
         _ledger.Start(attempt);
         run.CommitOnCompletion(Transaction.Always(Operation.Put($"{JobLedger.Prefix}{run.DueTime:O}", $"{run.FencingToken}")));
         bool ignoresCancellation = _random.Chance(0.6);
+        long startedAt = app.Now;
+        Task? timeoutTask = _timeout is { } timeout ? Task.Delay(timeout + TimeSpan.FromMilliseconds(1), replica.Time) : null;
         try
         {
             // Callbacks of the token run on the thread pool, so the job polls it.
             for (int steps = 1 + _random.Next(_random.Chance(0.2) ? 300 : 20); steps > 0 && !_isFinishing; steps--)
             {
                 await replica.DelayAsync(50);
-                if (!ignoresCancellation)
-                    cancel.ThrowIfCancellationRequested();
+                if (ignoresCancellation || !cancel.IsCancellationRequested)
+                    continue;
+                if (steps % 2 == 0)
+                    return;
+                cancel.ThrowIfCancellationRequested();
             }
             if (!_isFinishing && _random.Chance(0.1))
                 throw new IOException("The job fails.");
             attempt.HasReturned = true;
+            if (run.FencingToken % 3 != 0)
+                run.MarkFinished();
+            bool hasFinishedAtShutdown = run.IsMarkedFinished && stopping.IsCancellationRequested && timeoutTask is not { IsCompleted: true };
+            attempt.MayCommit = !cancel.IsCancellationRequested || hasFinishedAtShutdown;
+            if (hasFinishedAtShutdown && _redeploys && _timeout is null)
+                attempt.MustCommit = () => app.MustServeSince(startedAt);
             _runsOnTime += _isFinishing && isScheduled && slowest - run.DueTime < Period / 4 && run.DueTime.Second % 2 == _scheduleIndex ? 1 : 0;
             app.MarkExercised(ExercisedFeature.Jobs);
         }

@@ -30,6 +30,10 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
     public bool AreClocksCorrect => app.Monitor is { JumpedClocks: 0, ClockRatesAgree: true }
         && app.Cluster.Nodes.All(static node => node.Conditions.WallClockAheadMicros == 0);
 
+    /// <summary>Whether the stored reason for a failed attempt is a shutdown.</summary>
+    public static bool IsShutdown(string? reason) =>
+        reason is DeliveryAttemptRecord.ShutdownReason || reason?.StartsWith(nameof(OperationCanceledException), StringComparison.Ordinal) == true;
+
     public Item Add(TimeSpan delay, int failures)
     {
         Items.Add(new Item(Items.Count, app.Now, delay, failures));
@@ -47,6 +51,14 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
         // A reason proves that the previous attempt has given the item back, and has not merely lost it.
         if (!item.IsRetriedNow && long.TryParse(delivery.PreviousReason?.Split(' ')[^1], CultureInfo.InvariantCulture, out long failedAt))
             app.Require(HasPassed(failedAt, options.DelayAfterFailure(delivery.Attempt - 1)), $"Item {item.Number} is retried during its backoff.");
+        app.Require(!IsShutdown(delivery.PreviousReason), $"A shutdown counts as a failure of item {item.Number}.");
+        // A replica that cannot take an attempt back before it ends looks like a crash, which delays the item.
+        if (item is { IsRetriedNow: false, Shutdown: var (token, micros) } && token == item.Attempts.Keys[^1] && token < delivery.FencingToken)
+        {
+            app.Require(
+                delivery.Attempt <= item.Attempts[token] || HasPassed(micros, options.TimeToLive),
+                $"A shutdown has cost item {item.Number} an attempt.");
+        }
         item.Attempts.Add(delivery.FencingToken, delivery.Attempt);
         item.LastDeliveryMicros = app.Now;
         app.Require(delivery.Attempt <= options.AttemptsMax, $"Item {item.Number} gets attempt {delivery.Attempt}.");
@@ -114,6 +126,9 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
         public int StoreErrors { get; set; }
 
         public long? LastDeliveryMicros { get; set; }
+
+        /// <summary>The last attempt that the end of a shutdown's grace period has interrupted, and when.</summary>
+        public (long FencingToken, long Micros)? Shutdown { get; set; }
 
         /// <summary>Whether each of its attempts takes more than a second.</summary>
         public bool IsSlow { get; set; }

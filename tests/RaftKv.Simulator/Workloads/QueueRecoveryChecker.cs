@@ -36,12 +36,13 @@ internal sealed class QueueRecoveryChecker(SimulatedApplication app, QueueLedger
             app.Require(app.Now - since <= IdleMicrosMax, $"Item {item.Number} waits for three seconds in a healthy cluster with idle handlers.");
     }
 
-    /// <summary>Returns a dead letter that only faults of the cluster explain, or null. A replica may yet take its attempt back.</summary>
+    /// <summary>Returns a dead letter that only cluster faults or shutdowns explain, or null. A replica may yet take its attempt back.</summary>
     public Item? FindBlamelessDeadLetter(IReadOnlyList<KeyValue> stored) => ledger.Items.Find(item =>
         stored.FirstOrDefault(pair => item.Id is not null && pair.KeyText == Keys.DeadLetters.KeyText(item.Id)) is { } record
         && DeliveryAttemptRecord.Decode(record).Reason switch
         {
             DeliveryAttemptRecord.UnfinishedAttemptReason => _lastProcessEnd < EarliestTimeOfLastClaim(item),
+            { } reason when IsShutdown(reason) => true,
             { } reason => reason.StartsWith(nameof(RaftKvException), StringComparison.Ordinal) && item.StoreErrors < StoreErrorsUntilCounted,
             null => true,
         });

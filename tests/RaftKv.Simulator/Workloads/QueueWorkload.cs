@@ -63,7 +63,7 @@ internal sealed class QueueWorkload : FeatureWorkload
         InterruptionCounter logger = new(_ledger, new ServiceLogger(_app, replica));
         _recovery.Add(replica);
         IKeyValueStore store = IsolatedDecorator.Around(replica.DecoratedStore);
-        replica.Services.Add(new QueueWorker<int>(store, Queue, IntType, _options, (item, _) => HandleAsync(replica, item), logger)
+        replica.Services.Add(new QueueWorker<int>(store, Queue, IntType, _options, (item, cancel) => HandleAsync(replica, item, cancel), logger)
             .RunAsync(replica.Stopping, replica.Aborting));
     }
 
@@ -97,7 +97,7 @@ internal sealed class QueueWorkload : FeatureWorkload
             _app.Require(
                 _app.Now < end,
                 _recovery.FindBlamelessDeadLetter(stored) is { } blameless
-                    ? $"Item {blameless.Number} is a dead letter only because of faults of the cluster."
+                    ? $"Item {blameless.Number} is a dead letter only because of faults of the cluster or shutdowns."
                     : "The queue is not drained a minute after the last fault.");
             if (stored.Any(static pair => PauseKey.Contains(pair.Key.Span)))
                 await _app.RetryAsync(static leader => leader.Store.Queues.ResumeAsync(Queue).AsTask());
@@ -177,14 +177,20 @@ internal sealed class QueueWorkload : FeatureWorkload
     }
 
     // The handler ignores its token, so that it also returns after it has lost its item.
-    private async Task HandleAsync(Replica replica, QueueDelivery<int> delivery)
+    private async Task HandleAsync(Replica replica, QueueDelivery<int> delivery, CancellationToken cancel)
     {
         _ledger.RecordDelivery(delivery);
         _app.MarkExercised(ExercisedFeature.Queues);
         Item item = _ledger.Items[delivery.Value];
+        // Callbacks run in reverse order, so this one sees the token before the worker cancels it.
+        using CancellationTokenRegistration abortRegistration = replica.Aborting.Register(
+            () => item.Shutdown = cancel.IsCancellationRequested ? item.Shutdown : (delivery.FencingToken, _app.Now));
         bool fails = item.Attempts.Count <= item.Failures;
         delivery.CommitOnCompletion(Transaction.Always(Operation.Put($"{DonePrefix}{item.Number}/{delivery.FencingToken}", "")));
         await replica.DelayAsync(item.IsSlow ? 1400 : 1 + _random.Next(_random.Chance(0.4) ? 1500 : 50));
+        // Some handlers follow the host's token instead.
+        if (item.Number % 2 == 0)
+            replica.Stopping.ThrowIfCancellationRequested();
         if (!item.IsSlow && _random.Chance(0.3))
             await WriteDirectlyAsync(replica.Store, item);
         if (fails)

@@ -11,6 +11,7 @@ internal readonly record struct DeliveryAttemptRecord(int Count, string? Reason,
     /// <summary>The reason that the next consumer stores for an attempt that nobody has ended.</summary>
     public const string UnfinishedAttemptReason = "The last attempt did not finish: its consumer crashed, was shut down or released the item.";
 
+    /// <summary>Releases up to 0.10 count an attempt that a shutdown interrupts, and store this reason.</summary>
     public const string ShutdownReason = "The last attempt did not finish: its replica was shut down.";
 
     public const string CanceledForRetryReason = "The attempt was canceled, because an immediate retry was requested.";

@@ -46,6 +46,9 @@ internal sealed class WaitQueueEntry
     /// <summary>Whether the hold can be relied on now.</summary>
     public bool IsHeld => Lease.EndReason is null && Lease.IsSurelyUnexpired;
 
+    /// <summary>Whether the holder was told to stop, but still keeps others out.</summary>
+    public bool IsHeldWhileStopping => Lease.EndReason == HoldEndReason.Stopping && Lease.IsSurelyUnexpired && !_isLost;
+
     /// <summary>Whether the lease may have run out. Otherwise a hold that has ended was released or deleted on purpose.</summary>
     public bool MayHaveExpired => !Lease.IsSurelyUnexpired;
 
