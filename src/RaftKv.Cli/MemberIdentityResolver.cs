@@ -4,6 +4,7 @@ using RaftKv.Cli.Directories;
 using RaftKv.Cli.Logs;
 using RaftKv.Cli.Settings;
 using RaftKv.Node;
+using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -34,7 +35,7 @@ internal static class MemberIdentityResolver
         string dataDirectory = settings.DataDirectory;
         MemberIdentity identity = MemberIdentityFile.Read(dataDirectory) ?? await CreateAsync(settings, certificates).ConfigureAwait(false);
         if (settings.ForcesNewCluster && DataDirectoryLayout.HasStoreFiles(DataDirectoryLayout.StorePath(dataDirectory)))
-            return ForceNewCluster(dataDirectory, settings.WalDirectory, identity, keepsRevisions: true);
+            return ForceNewCluster(dataDirectory, settings.WalDirectory, identity, RevisionRaise.IfVoterIsDropped);
         if (identity.NextStoreName is null)
             return identity;
         using (IStorageDirectory store = OsDirectory.Open(DataDirectoryLayout.StorePath(dataDirectory)))
@@ -50,13 +51,13 @@ internal static class MemberIdentityResolver
                 return identity;
             }
         }
-        return ForceNewCluster(dataDirectory, settings.WalDirectory, identity, keepsRevisions: false);
+        return ForceNewCluster(dataDirectory, settings.WalDirectory, identity, RevisionRaise.Always);
     }
 
     // Turns this member into a one-member cluster. The cluster gets a new name, so that the old members cannot disturb it. If this is interrupted
     // after the store has taken that name, the next start completes it.
     public static MemberIdentity ForceNewCluster(
-        string dataDirectory, string? logDirectory, MemberIdentity existingIdentity, bool keepsRevisions, bool acceptsDamage = false)
+        string dataDirectory, string? logDirectory, MemberIdentity existingIdentity, RevisionRaise raise, bool acceptsDamage = false)
     {
         string nextClusterName = existingIdentity.NextStoreName
             ?? CandidateClusterNames.ElementAtOrDefault(Array.IndexOf(CandidateClusterNames, existingIdentity.StoreName) + 1)
@@ -73,7 +74,7 @@ internal static class MemberIdentityResolver
                 LogDirectory = WalDirectoryLocator.FindForStoppedMember(storePath, logDirectory),
             };
             ClusterRecovery.ForceNewCluster(
-                ForcedClusterStore.CreateNodeOptions(options, isStatedStore: null, raisesRevision: !keepsRevisions, acceptsDamage),
+                ForcedClusterStore.CreateNodeOptions(options, isStatedStore: null, raise, acceptsDamage),
                 usesRecordedLog: false, nextClusterName,
                 beforeCommit: () => MemberIdentityFile.Write(dataDirectory, existingIdentity with { NextStoreName = nextClusterName }));
         }

@@ -179,4 +179,7 @@ public sealed class HostedNodeOptions
 
     /// <inheritdoc cref="RaftKvOptions.ParseErrors"/>
     internal List<string> ParseErrors { get; } = [];
+
+    /// <inheritdoc cref="RaftKvOptions.EmptySettings"/>
+    internal HashSet<string> EmptySettings { get; } = new(StringComparer.OrdinalIgnoreCase);
 }

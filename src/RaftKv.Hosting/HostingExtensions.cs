@@ -124,7 +124,7 @@ public static class HostingExtensions
             optionsBuilder.Configure<IServiceProvider>((storeOptions, provider) => BindOptions(storeOptions, provider, key))
                 .PostConfigure<IServiceProvider>(TestOptionOverrides.Apply).ValidateOnStart();
             services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftKvOptions>, RaftKvOptionsValidator>());
-            services.TryAddSingleton<UnusedStoreDetector>();
+            services.AddSingleton(new RegisteredMember(provider => provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName)));
             services.AddKeyedSingleton(
                 key, (provider, _) => new StoreServiceProviderBinding(provider, key).BindTo(CreateStore(provider, optionsName)));
             services.AddKeyedSingleton<IKeyValueStore>(key, (provider, _) => builder.GetStore(provider));

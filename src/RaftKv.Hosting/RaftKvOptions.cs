@@ -19,7 +19,8 @@ public sealed class RaftKvOptions
     /// <summary>The directory for this member's identity, log and store. It is created if necessary.</summary>
     /// <value>
     /// Default <c>data/CLUSTER-NUMBER</c>, such as <c>data/raftkv-1</c>, also with <see cref="Peers"/>. A relative path starts at the application's
-    /// content root. In a container, use a persistent volume.
+    /// content root. A default directory is created only if the working directory is the folder of the program, its project or its source file, or
+    /// the application has chosen its content root. In production, use an absolute path on a persistent volume.
     /// </value>
     public string? DataDirectory { get; set; }
 
@@ -253,9 +254,9 @@ public sealed class RaftKvOptions
     /// <summary>The folder that contains the default data directories.</summary>
     internal string DefaultDirectoryParent { get; init; } = "data";
 
-    /// <summary>Whether the configuration has an empty value for <see cref="BackupEncryptionKey"/>, as an unset variable leaves it.</summary>
-    internal bool HasBlankBackupKey { get; set; }
-
     /// <summary>One error message for each configuration value that could not be read.</summary>
     internal List<string> ParseErrors { get; } = [];
+
+    /// <summary>The configuration keys whose value is empty. Their options have their defaults.</summary>
+    internal HashSet<string> EmptySettings { get; } = new(StringComparer.OrdinalIgnoreCase);
 }

@@ -112,6 +112,7 @@ public sealed class RaftNodeOptions
 
     /// <summary>With <see cref="Peers"/>, how many replicas vote, and how many are needed to bootstrap a cluster. The others are learners.</summary>
     /// <value>Default 3, which tolerates one failure; 5 tolerates two. An odd number from 1 to 9, the same on all replicas.</value>
+    /// <remarks>Without other members, 1 confirms that a new single store is intended, as in a Kubernetes pod or with a blank list.</remarks>
     public int Voters { get; init; } = 3;
 
     /// <summary>
@@ -475,6 +476,12 @@ public sealed class RaftNodeOptions
 
     /// <summary>Recognizes and opens key-value stores, to force a new cluster. Null if the caller does not know them.</summary>
     internal IStoreRecovery? StoreRecovery { get; set; }
+
+    /// <inheritdoc cref="Start.NewStoreChecks"/>
+    internal Start.NewStoreChecks NewStoreChecks { get; set; } = new();
+
+    /// <inheritdoc cref="Start.NewStoreChecks.ReasonToExpectMembers"/>
+    internal string? ReasonToExpectMembers => NewStoreChecks.ReasonToExpectMembers ?? _sectionParser.BlankListReason;
 
     /// <summary>Returns the configured member IDs, or only this member's if none are configured.</summary>
     internal NodeId[] ConfiguredMembersOrSelf() => Members.Count > 0 ? [.. Members.Keys] : [NodeId];

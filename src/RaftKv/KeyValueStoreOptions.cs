@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
+using RaftKv.Backups;
 using RaftKv.Commands;
 using RaftKv.Encryption;
 using RaftKv.Node;
@@ -205,8 +206,9 @@ public sealed class KeyValueStoreOptions
     /// <summary>The maximum size of the history. The leader compacts the oldest revisions automatically.</summary>
     /// <value>
     /// Bytes; 0 for no limit, otherwise at least 1 MiB. The history can exceed it by about two seconds of writes. Default null, which means 256 MiB
-    /// in a cluster that was bootstrapped with <see cref="Peers"/>. It also means 256 MiB if the store has no other retention and was smaller than 64
-    /// MiB when it got its first replicated object, or was first used by Orleans or FusionCache. Otherwise null means no limit.
+    /// for a store that started empty without a history option or with <see cref="Peers"/>. It also means 256 MiB if the store has no other
+    /// retention and was smaller than 64 MiB when it got its first replicated object, or was first used by Orleans or FusionCache. Otherwise, as for
+    /// etcd's data, null means no limit.
     /// The default is at most half of <see cref="StoreBytesMax"/>, and that history is dropped before a write is rejected for lack of space.
     /// </value>
     [Setting(Min = 1024 * 1024, AllowsZero = true)]
@@ -284,6 +286,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>Enables automatic backups. The leader saves full backups, and the changes between them, to a folder or another target.</summary>
     /// <value>Default null, for no backups. <see cref="KeyValueStore.BackupStatus"/> reports their status.</value>
+    /// <remarks>Without <see cref="Restore"/>, no new cluster is bootstrapped while the target holds backups or cannot be read.</remarks>
     public BackupOptions? Backup { get; init; }
 
     /// <summary>Restores a state that <see cref="Backup"/> saved when a new cluster is bootstrapped. Use the same settings on all members.</summary>
@@ -410,6 +413,12 @@ public sealed class KeyValueStoreOptions
     /// <summary>Whether the host runs this cluster like a restore drill. Its backups then do not replace those of the original cluster.</summary>
     internal bool MayBeRestoreDrill { get; init; }
 
+    /// <inheritdoc cref="Node.Start.NewStoreChecks"/>
+    internal Node.Start.NewStoreChecks NewStoreChecks { get; set; } = new();
+
+    /// <summary>Whether any option limits the history, or turns its limit off.</summary>
+    internal bool HasHistoryOption => HistoryBytesMax is not null || HistoryRevisionsMax > 0 || HistoryTimeMax > TimeSpan.Zero;
+
     internal BackupKeyRing CreateBackupKeyRing() => new(BackupEncryptionKey, PreviousBackupEncryptionKey);
 
     /// <summary>Divides the memory budget among the components.</summary>
@@ -457,6 +466,7 @@ public sealed class KeyValueStoreOptions
         FormatMin = MachineFormat.First,
         FormatMax = formatMax,
         TimeProvider = NodeTimeProvider,
+        NewStoreChecks = NewStoreChecks with { ReasonToExpectMembers = NewStoreChecks.ReasonToExpectMembers ?? _sectionParser.BlankListReason },
     }, nameof(MemoryBytesMax), nameof(TimeProvider));
 
     /// <summary>Validates the options without opening the store.</summary>
@@ -466,6 +476,8 @@ public sealed class KeyValueStoreOptions
     /// <summary>Returns one message for each invalid option of the key-value layer. The node validates its own options.</summary>
     internal IEnumerable<string> Validate() => _sectionParser.Errors.Concat(Backup?.ValidationErrors() ?? []).Concat(Restore?.Validate() ?? [])
         .Concat(OptionsPropertyTable<KeyValueStoreOptions>.FindErrors(this))
+        .Append(LocalPathValidator.FindBackupInsideDataError(
+            "Backup:Folder", BucketUrlResolver.PathOrNull(Backup?.Folder), DataDirectory ?? (Storage as OsDirectory)?.Path))
         .Append(BackupKeyRing.GetValidationError(nameof(BackupEncryptionKey), BackupEncryptionKey, encrypts: Backup is not null))
         .Append(BackupKeyRing.GetValidationError(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)).OfType<string>();
 }

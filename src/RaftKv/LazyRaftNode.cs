@@ -6,6 +6,7 @@ using RaftKv.Calls;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
 using RaftKv.Node.Limits;
+using RaftKv.Node.Start;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -23,6 +24,7 @@ internal sealed class LazyRaftNode : IStoreNode
     private readonly KeyValueStateMachine _machine;
     private readonly bool _opensOnDemand;
     private readonly Lock _lock = new();
+    private readonly FirstLeaderMarker _firstLeader = new();
     private readonly CancellationTokenSource _stopping = new();
 
     // Waiting requests continue on the thread pool, not on the thread that opened the node.
@@ -54,6 +56,9 @@ internal sealed class LazyRaftNode : IStoreNode
     }
 
     public bool IsOpen => _node is not null;
+
+    /// <summary>Whether this member has bootstrapped its cluster, empty and without a history option.</summary>
+    public bool HasCreatedStoreWithDefaults => _firstLeader.IsSet;
 
     /// <summary>The store's revision when it was opened, before anything was written to it.</summary>
     public long RevisionAtOpen { get; private set; }
@@ -254,7 +259,7 @@ internal sealed class LazyRaftNode : IStoreNode
         try
         {
             node = await RaftNode.StartAsync(
-                ForcedClusterStore.CreateNodeOptions(_options),
+                CreateNodeOptions(cancellationToken),
                 directory =>
                 {
                     _machine.Open(directory);
@@ -269,8 +274,23 @@ internal sealed class LazyRaftNode : IStoreNode
             if (node is not null)
                 await node.DisposeAsync().InPlace();
             _machine.Dispose();
+            // A check that was canceled has refused the start.
+            cancellationToken.ThrowIfCancellationRequested();
             throw;
         }
+    }
+
+    private RaftNodeOptions CreateNodeOptions(CancellationToken cancellationToken)
+    {
+        RaftNodeOptions nodeOptions = ForcedClusterStore.CreateNodeOptions(_options);
+        Func<string?>? hostCheck = nodeOptions.NewStoreChecks.FindBootstrapObjection;
+        Func<string?>? backupCheck = EarlierBackupDetector.CreateCheck(_options, TimeProvider.System, cancellationToken);
+        nodeOptions.NewStoreChecks = nodeOptions.NewStoreChecks with
+        {
+            FindBootstrapObjection = backupCheck is null ? hostCheck : () => hostCheck?.Invoke() ?? backupCheck(),
+            FirstLeader = _options is { HasHistoryOption: false, Restore: null } ? _firstLeader : null,
+        };
+        return nodeOptions;
     }
 
     private async Task<RaftKvException?> WaitForStopAsync() => await _openResult.Task.InPlace() is { } node ? await node.Stopped.InPlace() : null;

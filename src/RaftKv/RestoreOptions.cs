@@ -43,6 +43,11 @@ public sealed record RestoreOptions
     /// <summary>Another such key, for backups from before a rotation.</summary>
     public string? PreviousEncryptionKey { get; set; }
 
+    /// <summary>Whether a restore that has an encryption key may use files that are not encrypted, such as older ones.</summary>
+    /// <value>Default false, because anyone who can write to the target could have forged such a file.</value>
+    [Setting(CommandLineFlag = "restore-allow-plain-files", HelpText = "restore files that are not encrypted, although there is an encryption key")]
+    public bool AllowsPlainFiles { get; set; }
+
     /// <summary>Binds <see cref="Time"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Time))]
     public IConfigurationSection? TimeSection
@@ -59,7 +64,7 @@ public sealed record RestoreOptions
     /// <summary>Lists the options, without any secret in <see cref="Folder"/>.</summary>
     public override string ToString() =>
         $"RestoreOptions {{ Folder = {LocalPathValidator.Redact(Folder)}, Target = {Target}, "
-        + $"Revision = {Revision}, Time = {Time}, History = {History} }}";
+        + $"Revision = {Revision}, Time = {Time}, History = {History}, AllowsPlainFiles = {AllowsPlainFiles} }}";
 
     internal BackupKeyRing CreateKeyRing() => new(EncryptionKey, PreviousEncryptionKey);
 

@@ -15,9 +15,11 @@ public sealed class RestorePoint
 {
     private readonly BackupReader _reader;
     private readonly RestorePlan _plan;
+    private readonly bool _allowsPlainFiles;
     private string? _contentWarning;
 
-    private RestorePoint(BackupReader reader, RestorePlan plan) => (_reader, _plan) = (reader, plan);
+    private RestorePoint(BackupReader reader, RestorePlan plan, bool allowsPlainFiles) =>
+        (_reader, _plan, _allowsPlainFiles) = (reader, plan, allowsPlainFiles);
 
     /// <summary>The revision of the state.</summary>
     public long Revision => _plan.Revision;
@@ -58,7 +60,7 @@ public sealed class RestorePoint
         {
             DecryptionKeys = decryptionKeys ?? options.CreateKeyRing(),
         };
-        return new RestorePoint(reader, new BackupCatalog(reader).ChoosePlan(options, time.GetUtcNow()));
+        return new RestorePoint(reader, new BackupCatalog(reader).ChoosePlan(options, time.GetUtcNow()), options.AllowsPlainFiles);
     }
 
     /// <summary>
@@ -89,7 +91,10 @@ public sealed class RestorePoint
     {
         long bumpedRevision = checked(_plan.HighestKnownRevision + revisionBump);
         BackupReader reader = _reader.WithAdditionalKeys(options.CreateBackupKeyRing());
-        RestoredStoreBuilder builder = new(reader, _plan, new MvccOptions { CacheBytes = options.DivideMemoryBudget().CacheBytes }, progress);
+        RestoredStoreBuilder builder = new(reader, _plan, new MvccOptions { CacheBytes = options.DivideMemoryBudget().CacheBytes }, progress)
+        {
+            AllowsPlainFiles = _allowsPlainFiles,
+        };
         MvccStore store = builder.Build(directory, keepsHistory: revisionBump == 0);
         if (reader.Reporter is null && builder.Warning is { } warning)
             BackupLog.RestoreWarning(StoreLogMessages.CreateLogger(options), options.NodeId, _contentWarning = warning);

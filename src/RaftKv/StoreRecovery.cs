@@ -99,6 +99,9 @@ public static class StoreRecovery
     /// data. 0 keeps the backup's revision and history, which is safe only if no client remembers a revision. This corresponds to etcd's
     /// <c>--bump-revision</c> with <c>--mark-compacted</c>.
     /// </param>
+    /// <param name="allowPlainFile">
+    /// Whether the backup may be unencrypted although <see cref="KeyValueStoreOptions.BackupEncryptionKey"/> is set. Such a file could be forged.
+    /// </param>
     /// <returns>The revision at which the member starts.</returns>
     /// <remarks>If the call is interrupted, repeat it. The member cannot be opened until a call has completed.</remarks>
     /// <exception cref="RaftKvException">
@@ -106,7 +109,7 @@ public static class StoreRecovery
     /// backup is damaged, incomplete, encrypted with another key, or an etcd snapshot. Other errors are
     /// <see cref="RaftKvError.DirectoryLocked"/> and <see cref="RaftKvError.InvalidOptions"/>.
     /// </exception>
-    public static long Restore(KeyValueStoreOptions options, Stream backup, long revisionBump = RevisionBump)
+    public static long Restore(KeyValueStoreOptions options, Stream backup, long revisionBump = RevisionBump, bool allowPlainFile = false)
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(backup);
@@ -114,7 +117,14 @@ public static class StoreRecovery
         try
         {
             BackupKeyRing keyRing = options.CreateBackupKeyRing();
-            DecryptingStream OpenDecryptingStream() => new(backup, EncryptedBackupFormat.StandaloneBackupName, keyRing, "The backup");
+            DecryptingStream OpenDecryptingStream()
+            {
+                DecryptingStream content = new(backup, EncryptedBackupFormat.StandaloneBackupName, keyRing, "The backup");
+                if (allowPlainFile || !keyRing.Distrusts(content.KeyId))
+                    return content;
+                content.Dispose();
+                throw new InvalidDataException($"it {BackupKeyRing.DescribePlainFile($"pass {nameof(allowPlainFile)}")}");
+            }
             if (backup.CanSeek)
             {
                 // Refuse a wrong key before the directory changes. Rewind, so that the caller can use the stream again if the directory is refused.

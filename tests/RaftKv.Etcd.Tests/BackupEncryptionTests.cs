@@ -112,8 +112,10 @@ public sealed class BackupEncryptionTests : IDisposable
         File.WriteAllBytes(newest, File.ReadAllBytes(newest)[..^100]);
         string warning = $"The restore skipped {Path.GetFileName(newest)} as unusable";
 
-        (int exitCode, string output) = await Tool.RunAsync("snapshot", "restore", backups, $"--data-dir={PathOf("new")}", _withKey);
-        await using ServerRun restored = await ServerRun.Here([.. fresh.Flags(), $"--restore-folder={backups}", _withKey]).ServesAsync();
+        (int exitCode, string output) = await Tool.RunAsync(
+            "snapshot", "restore", backups, $"--data-dir={PathOf("new")}", _withKey, "--allow-plain-files");
+        await using ServerRun restored =
+            await ServerRun.Here([.. fresh.Flags(), $"--restore-folder={backups}", _withKey, "--restore-allow-plain-files"]).ServesAsync();
 
         Assert.Equal(0, exitCode);
         Assert.Contains(warning, output, StringComparison.Ordinal);

@@ -364,7 +364,8 @@ public sealed class MemberFolderTests : IDisposable
     }
 
     private Task<string> RestoreAsync() =>
-        Tool.SucceedAsync("snapshot", "restore", Named("backup.db"), $"--data-dir={Named("new")}", $"--initial-cluster=default={_peer}");
+        Tool.SucceedAsync(
+            "snapshot", "restore", Named("backup.db"), $"--data-dir={Named("new")}", $"--initial-cluster=default={_peer}", "--bump-revision=0");
 
     private async Task RestoreInPlaceAsync()
     {

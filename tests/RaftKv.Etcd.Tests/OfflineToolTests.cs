@@ -205,7 +205,7 @@ public sealed class OfflineToolTests : IDisposable
     public async Task A_server_starts_from_the_backup_of_an_application()
     {
         await (await WriteAsync()).DisposeAsync();
-        await Tool.SucceedAsync("snapshot", "restore", Named("backup"), $"--data-dir={Named("server")}");
+        await Tool.SucceedAsync("snapshot", "restore", Named("backup"), $"--data-dir={Named("server")}", "--bump-revision=0");
 
         await using TestServer server = await TestServer.StartAsync($"--data-dir={Named("server")}");
         using EtcdSession session = await EtcdSession.OpenAsync(server);

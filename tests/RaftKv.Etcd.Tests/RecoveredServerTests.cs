@@ -26,7 +26,7 @@ public sealed class RecoveredServerTests : IDisposable
             await EnableUsersAsync(root.Administration.Users);
             await Tool.SucceedAsync("snapshot", "save", snapshot, $"--endpoints={original.Url}", "--user=root:root-password");
         }
-        string[] bump = revisionBump == 0 ? [] : [$"--bump-revision={revisionBump}", "--mark-compacted"];
+        string[] bump = revisionBump == 0 ? ["--bump-revision=0"] : [$"--bump-revision={revisionBump}", "--mark-compacted"];
         await Tool.SucceedAsync(["snapshot", "restore", snapshot, Data, .. bump]);
 
         await using TestServer restored = await TestServer.StartAsync(Data);
@@ -37,7 +37,7 @@ public sealed class RecoveredServerTests : IDisposable
     }
 
     [Fact, Long]
-    public async Task The_flag_of_etcd_keeps_the_revision_and_warns_while_the_command_raises_it()
+    public async Task The_flag_of_etcd_keeps_the_revision_of_a_single_member_and_warns_while_the_command_raises_it()
     {
         Assert.Equal((2, false), await PutAsync());
         Assert.Equal((3, true), await PutAsync("--force-new-cluster"));
@@ -60,7 +60,7 @@ public sealed class RecoveredServerTests : IDisposable
         for (int i = 0; i < 20; i++)
             await mirror.WaitAsync((await client.PutAsync("shop/lost", "")).Revision);
         await original.DisposeAsync();
-        await Tool.SucceedAsync("snapshot", "restore", snapshot, Data);
+        await Tool.SucceedAsync("snapshot", "restore", snapshot, Data, "--bump-revision=0");
         // On another port, the new history can pass the old revision before the client sees it.
         await using (TestServer hidden = await TestServer.StartAsync(Data))
         {
@@ -99,6 +99,6 @@ public sealed class RecoveredServerTests : IDisposable
     {
         await using TestServer server = await TestServer.StartAsync([Data, .. flags]);
         await using RaftKvClient client = Connect(server);
-        return ((await client.PutAsync("key", "")).Revision, server.Log.Contains("fencing tokens of lost writes", StringComparison.Ordinal));
+        return ((await client.PutAsync("key", "")).Revision, server.Log.Contains("now a cluster of its own", StringComparison.Ordinal));
     }
 }

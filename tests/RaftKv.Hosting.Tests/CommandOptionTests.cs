@@ -96,13 +96,15 @@ public sealed class CommandOptionTests
     }
 
     [Fact]
-    public void The_server_reports_unused_RAFTKV_variables_and_backups_inside_its_data_directory()
+    public void The_server_reports_unused_RAFTKV_variables_and_refuses_backups_inside_its_data_directory()
     {
         Hashtable variables = new() { ["RAFTKV_DATA_DIR"] = "a", ["RAFTKV_ENDPOINTS"] = "a", ["RAFTKV_CERT"] = "a", ["RAFTKV_USER"] = "a" };
 
-        ServerSettings settings = new(SettingsReader.Read(["--data-dir=data", "--backup-folder=data/backups"], variables));
+        ServerSettings settings = new(SettingsReader.Read(["--data-dir=data"], variables));
 
-        Assert.Equal(("RAFTKV_DATA_DIR", "data/backups"), (Assert.Single(settings.IgnoredSettings).Name, settings.BackupFolderInDataDirectory));
+        Assert.Equal("RAFTKV_DATA_DIR", Assert.Single(settings.IgnoredSettings).Name);
+        Assert.Throws<SettingsException>(
+            () => new ServerSettings(SettingsReader.Read(["--data-dir=data", "--backup-folder=data/backups"], variables)));
     }
 
     // With these variables a command that does run fails with exit code 1, before it connects.

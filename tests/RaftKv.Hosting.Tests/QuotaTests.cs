@@ -29,7 +29,8 @@ public sealed class QuotaTests
         IPEndPoint address = FreePorts.Pick(1)[0];
         WebApplicationBuilder builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = folder.Path });
         builder.Logging.ClearProviders();
-        builder.AddRaftKv(static options => (options.RequestTimeout, options.StoreBytesMax) = (TimeSpan.FromMinutes(1), 2 << 20));
+        builder.AddRaftKv(
+            static options => (options.RequestTimeout, options.StoreBytesMax, options.HistoryBytesMax) = (TimeSpan.FromMinutes(1), 2 << 20, 0));
         builder.Services.AddEtcdApi().AddEtcdServer(address);
         builder.Services.AddHealthChecks().AddRaftKv();
         builder.WebHost.UseUrls("http://127.0.0.1:0");

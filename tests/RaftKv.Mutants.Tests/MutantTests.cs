@@ -62,6 +62,7 @@ public sealed class MutantTests
         : mutant.Name.StartsWith("Attestation", StringComparison.Ordinal) ? () => ExpensiveHistoryStory.Run(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? () => Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("PartialRestore", StringComparison.Ordinal) ? () => PartialRestoreStory.Run(seed)
+        : mutant.Name.StartsWith("LostDirectory", StringComparison.Ordinal) ? () => LostDirectoryStory.Run(seed)
         : mutant.Name.StartsWith("Urgent", StringComparison.Ordinal) ? () => NarrowLinkStory.Run(seed)
         : mutant.Name.StartsWith("Growth", StringComparison.Ordinal) ? () => GrowthStory.Run(seed)
         : mutant.Name.StartsWith("FormerWitness", StringComparison.Ordinal) ? () => WitnessStory.Run(seed)

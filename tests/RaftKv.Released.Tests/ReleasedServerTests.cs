@@ -24,7 +24,7 @@ public sealed class ReleasedServerTests
     public async Task A_server_snapshot_is_restored_with_all_its_data(string release)
     {
         using ReleasedFiles files = new(release, "snapshot", "server");
-        await ServerProcess.RunAsync("snapshot", "restore", files.PathOf("snapshot.db"), $"--data-dir={files.PathOf("new")}");
+        await ServerProcess.RunAsync("snapshot", "restore", files.PathOf("snapshot.db"), $"--data-dir={files.PathOf("new")}", "--bump-revision=0");
         await OpensWholeAsync(files.PathOf("new"), files.Seen("server"));
     }
 

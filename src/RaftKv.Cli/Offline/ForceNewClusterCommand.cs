@@ -6,6 +6,7 @@ using RaftKv.Cli.Settings;
 using RaftKv.Cli.Takeover;
 using RaftKv.Cli.Tools;
 using RaftKv.Node;
+using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using Command = System.CommandLine.Command;
 
@@ -59,7 +60,7 @@ internal static class ForceNewClusterCommand
             (bool acceptsDamage, string format) = (parsed.GetValue(acceptDamageOption), parsed.GetValue(formatOption)!);
             if (serverIdentity is not null)
             {
-                MemberIdentityResolver.ForceNewCluster(dataDirectory, logPath, serverIdentity, keepsRevisions: false, acceptsDamage);
+                MemberIdentityResolver.ForceNewCluster(dataDirectory, logPath, serverIdentity, RevisionRaise.Always, acceptsDamage);
                 output.Write(format, new JsonObject { ["member"] = $"{serverIdentity.NodeId:x}", ["next"] = "start it with its flags as before" });
                 return;
             }

@@ -46,7 +46,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
                 .ConfigureAwait(false);
             MemberIdentity identity = await MemberIdentityResolver.ResolveAsync(settings, certificates, log).ConfigureAwait(false);
             if (settings.ForcesNewCluster)
-                WarnRevisionsMayRepeat();
+                log.Warn("this member is now a cluster of its own, even if this start fails; remove --force-new-cluster before you add members");
             IReadOnlyList<EtcdMember> initialMembers = settings.InitialMembers(identity);
             foreach (EtcdMember initialMember in initialMembers.Where(
                 initialMember => identity.FounderUrls is not null || initialMember.Id > long.MaxValue))
@@ -94,11 +94,6 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
         return [.. serverCertificates, .. roots.OrderBy(root => root.NotAfter).TakeLast(1)];
     }
 
-    private void WarnRevisionsMayRepeat() => log.Warn(
-        "this member is now a cluster of its own, even if this start fails; "
-        + "--force-new-cluster continues from this member's revision, as in etcd, so the revisions and fencing tokens of lost writes can be issued "
-        + "again; to prevent that, stop the server, run raftkv force-new-cluster on its data directory, and start it without the flag");
-
     private void WarnWalDirUnused()
     {
         string remedy = WalDirectoryLocator.GetLogSubfolderPath(settings.DataDirectory, settings.WalDirectory) is { } folder
@@ -113,8 +108,6 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
             ("name", settings.MemberName), ("data-dir", settings.DataDirectory));
         foreach ((string flag, int effectiveValue) in settings.ClampedFlags)
             log.Warn($"--{flag} is above this server's limit; requests beyond the limit are refused", ("limit", effectiveValue));
-        if (settings.BackupFolderInDataDirectory is { } folder)
-            log.Warn("--backup-folder is inside the data directory, and is lost with it; use another disk or a bucket", ("backup-folder", folder));
         string[] ignoredSettings = [.. settings.IgnoredSettings.GroupBy(setting => setting.Reason, setting => setting.Name)
             .Select(group => $"{string.Join(", ", group)}: {group.Key}")];
         if (ignoredSettings.Length > 0)

@@ -36,6 +36,9 @@ internal sealed class ServerSettings
         (_restoreOptions, _backupEncryptionKeys) =
             (BackupFlagReader.Read<RestoreOptions>(flags, "restore-folder"), BackupKeyFileOptions.ReadKeys(flags));
         DataDirectory = ReadDataDirectory(flags);
+        if (LocalPathValidator.FindBackupInsideDataError(
+            "--backup-folder", BucketUrlResolver.PathOrNull(_backupOptions?.Folder), DataDirectory) is { } backupFolderError)
+            throw new SettingsException(backupFolderError);
         ClientListenAddresses = ClientListenAddress.ListFromFlags(flags);
         Tls = new TlsSettings(flags, DataDirectory);
         Tracing = TracingSettings.FromFlags(flags);
@@ -102,10 +105,6 @@ internal sealed class ServerSettings
         .. ValuesEtcdAlsoIgnores(),
     ];
 
-    /// <summary>The backup folder if it is inside the data directory, and so is lost with it; else null.</summary>
-    public string? BackupFolderInDataDirectory =>
-        BucketUrlResolver.PathOrNull(_backupOptions?.Folder) is { } folder && LocalPathValidator.IsInside(folder, DataDirectory) ? folder : null;
-
     /// <summary>Where the store is, within the data directory.</summary>
     public string StoreDirectory => Directories.DataDirectoryLayout.StorePath(DataDirectory);
 
@@ -156,6 +155,8 @@ internal sealed class ServerSettings
             new KeyValueStoreOptions().MemoryBytesMax,
             2 * MinimumMemoryCalculator.RequiredBytes(RequestBytesMax, Math.Max(identity.Founders.Count, _flags.GetList("initial-cluster").Length))),
         LoggerFactory = loggerFactory,
+        // As in etcd, only the flags limit the history.
+        HistoryBytesMax = 0,
         HistoryRevisionsMax = _autoCompaction.RetainedRevisions,
         HistoryTimeMax = _autoCompaction.RetentionTime,
         CompactionInterval = _autoCompaction.Interval,

@@ -6,6 +6,7 @@ using RaftKv.Backups;
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;
+using RaftKv.Encryption;
 using RaftKv.Etcd;
 using RaftKv.EtcdFiles.Members;
 using RaftKv.Node;
@@ -25,6 +26,11 @@ internal sealed class BackupFolderCommands
     private readonly Option<string?> _historyIdOption = new("--history")
     {
         Description = "folders: which cluster to restore, if the folder has backups of several",
+    };
+
+    private readonly Option<bool> _allowPlainFilesOption = new("--allow-plain-files")
+    {
+        Description = "restore files that are not encrypted, although there is an encryption key",
     };
 
     /// <summary>Verifies every file, and reports the revisions that can be restored.</summary>
@@ -111,13 +117,17 @@ internal sealed class BackupFolderCommands
         command.Add(_revisionOption);
         command.Add(_timeOption);
         command.Add(_historyIdOption);
+        command.Add(_allowPlainFilesOption);
     }
 
     /// <summary>Finds the restore point that the options select. Returns null if the source is a file.</summary>
     public RestorePoint? FindRestorePoint(ParseResult parsed, BackupSource source, CommandOutputWriter output, CancellationToken cancellationToken)
     {
+        bool allowsPlainFiles = parsed.GetValue(_allowPlainFilesOption);
         if (!source.IsFolder)
         {
+            if (source.IsUntrustedFile && !allowsPlainFiles)
+                throw new IOException($"The file {BackupKeyRing.DescribePlainFile($"add {_allowPlainFilesOption.Name}")}.");
             return Array.Find<Option>(
                 [_revisionOption, _timeOption, _historyIdOption], option => parsed.GetResult(option) is not null) is { } specifiedOption
                 ? throw new SettingsException(
@@ -134,6 +144,7 @@ internal sealed class BackupFolderCommands
             Revision = parsed.GetValue(_revisionOption) ?? 0,
             Time = FlagValues.ParseTimestamp(_timeOption.Name, parsed.GetValue(_timeOption)),
             History = parsed.GetValue(_historyIdOption),
+            AllowsPlainFiles = allowsPlainFiles,
         };
         return RestorePoint.Find(options, TimeProvider.System, BackupSource.CreateProgressReporter(output), source.KeyRing, cancellationToken);
     }

@@ -18,6 +18,9 @@ internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing
 
     public BackupKeyRing KeyRing => keyRing;
 
+    /// <summary>Whether it is a single plain file, although the command has a key.</summary>
+    public bool IsUntrustedFile => _decryptedFile is null && keyRing.Distrusts(keyId: 0) && PathProbe.FileExists(location);
+
     /// <exception cref="SettingsException">It is one file of a backup chain, which cannot be used alone.</exception>
     public static BackupSource Open(string pathOrUrl, BackupKeyRing keyRing, CommandOutputWriter output, CancellationToken cancellationToken)
     {

@@ -68,8 +68,8 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
 
     private readonly Option<long?> _revisionBumpOption = new("--bump-revision")
     {
-        Description = "how far to raise the revision, so that no client sees a revision twice; "
-            + $"for folders and applications, the default is {StoreRecovery.RevisionBump}",
+        Description = $"how far to raise the revision, so that no client sees a revision twice; default {StoreRecovery.RevisionBump}; "
+            + "0 keeps the revision and the history, as etcd does",
     };
 
     private readonly Option<bool> _markCompactedOption = new("--mark-compacted")
@@ -94,7 +94,7 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
             using BackupSource source = BackupSource.Open(
                 parsed.GetValue(_fileArgument)!, keyFileOptions.ReadKeys(parsed), output, cancellationToken);
             if (!parsed.GetValue(_embeddedOption) && !source.IsFolder
-                && parsed.GetValue(_revisionBumpOption) > 0 != parsed.GetValue(_markCompactedOption))
+                && parsed.GetValue(_revisionBumpOption) is { } bump && bump > 0 != parsed.GetValue(_markCompactedOption))
                 throw new SettingsException("--bump-revision and --mark-compacted must be given together");
             RestorePoint? restorePoint = _backupFolderCommands.FindRestorePoint(parsed, source, output, cancellationToken);
             try
@@ -116,6 +116,8 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
         });
         return keyFileOptions.AddTo(command);
     }
+
+    private long GetRevisionBump(ParseResult parsed) => parsed.GetValue(_revisionBumpOption) ?? StoreRecovery.RevisionBump;
 
     private void ValidateFlags(ParseResult parsed)
     {
@@ -172,7 +174,7 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
     }
 
     private long RestoreStoreFromBackupFolder(ParseResult parsed, RestorePoint restorePoint, KeyValueStoreOptions options) => restorePoint.Restore(
-        options, parsed.GetValue(_revisionBumpOption) ?? StoreRecovery.RevisionBump, (done, total) => output.ShowProgress("restoring", done, total));
+        options, GetRevisionBump(parsed), (done, total) => output.ShowProgress("restoring", done, total));
 
     private async Task<IReadOnlyList<string>> RestoreServersFromFileAsync(ParseResult parsed, string file, CancellationToken cancellationToken)
     {
@@ -186,7 +188,7 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
             ? await TemporaryEtcdSnapshot.CreateAsync(file, cancellationToken)
             : null;
         using EtcdSnapshotFile etcdSnapshot = EtcdSnapshotFile.Open(
-            convertedSnapshot?.SnapshotPath ?? file, !parsed.GetValue(_skipHashCheckOption), parsed.GetValue(_revisionBumpOption) ?? 0,
+            convertedSnapshot?.SnapshotPath ?? file, !parsed.GetValue(_skipHashCheckOption), GetRevisionBump(parsed),
             (done, total) => output.ShowProgress("checking", done, total));
         void ReportProgress(long done, long total) => output.ShowProgress("restoring", done, total);
         if (selectedMember is null)
@@ -207,7 +209,7 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
     private (IReadOnlyList<string> Directories, long? Revision) RestoreEmbeddedMembers(ParseResult parsed, string file, RestorePoint? restorePoint)
     {
         string folder = parsed.GetValue(_dataDirectoryOption)!;
-        long revisionBump = parsed.GetValue(_revisionBumpOption) ?? StoreRecovery.RevisionBump;
+        long revisionBump = GetRevisionBump(parsed);
         IReadOnlyDictionary<NodeId, EndPoint> members = ParseEmbeddedMembers(parsed.GetValue(_membersOption) ?? "");
         NodeId[] nodeIds = parsed.GetValue(_nodeIdOption) is { } nodeId
             ? [new NodeId(nodeId)]

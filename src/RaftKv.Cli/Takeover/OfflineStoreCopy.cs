@@ -6,6 +6,7 @@ using RaftKv.Cli.Directories;
 using RaftKv.Etcd.Takeover;
 using RaftKv.Images;
 using RaftKv.Node;
+using RaftKv.Node.Persistence;
 
 namespace RaftKv.Cli.Takeover;
 
@@ -36,7 +37,7 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
                 && logPath != Path.GetFullPath(Path.Combine(originalPath, "wal")))
                 CopyFolder(logPath, Path.Combine(folder, "wal"));
             ForcedCluster forcedCluster = ClusterRecovery.ForceNewCluster(
-                ForcedClusterStore.CreateNodeOptions(new() { DataDirectory = folder }, raisesRevision: false, acceptsDamage: true),
+                ForcedClusterStore.CreateNodeOptions(new() { DataDirectory = folder }, raise: RevisionRaise.Never, acceptsDamage: true),
                 usesRecordedLog: false, ClusterName);
             store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
             {

@@ -20,6 +20,7 @@ internal static class NodeOptionsConverter
         });
         sharedOptions.ClusterId ??= new HostedNodeOptions().ClusterId;
         sharedOptions.ParseErrors.AddRange(options.ParseErrors);
+        sharedOptions.EmptySettings.UnionWith(options.EmptySettings);
         TestOptionOverrides.ApplyInMemoryMode(sharedOptions);
         return sharedOptions;
     }
@@ -27,5 +28,6 @@ internal static class NodeOptionsConverter
     /// <summary>Combines the converted shared options with those that only a node has.</summary>
     public static RaftNodeOptions ToNodeOptions(HostedNodeOptions options, KeyValueStoreOptions convertedOptions) =>
         OptionsPropertyTable<KeyValueStoreOptions>.CopyMatchingOptionsTo(
-            convertedOptions, OptionsPropertyTable<HostedNodeOptions>.CopyMatchingOptionsTo(options, new RaftNodeOptions()));
+            convertedOptions, OptionsPropertyTable<HostedNodeOptions>.CopyMatchingOptionsTo(
+                options, new RaftNodeOptions { NewStoreChecks = convertedOptions.NewStoreChecks }));
 }

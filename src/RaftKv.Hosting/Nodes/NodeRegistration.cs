@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using RaftKv.Hosting.Health;
@@ -26,7 +25,8 @@ internal static class NodeRegistration
             provider.GetService<IHostEnvironment>(),
             services.Where(static service => service.ServiceType == typeof(KeyValueStore))
                 .Select(store => provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(store.ServiceKey as string))));
-        services.TryAddSingleton<UnusedStoreDetector>();
+        services.AddSingleton(new RegisteredMember(static provider =>
+            NodeOptionsConverter.ToSharedOptions(provider.GetRequiredService<IOptionsMonitor<HostedNodeOptions>>().CurrentValue)));
         services.AddSingleton(provider => CreateMember(provider, directory => createMachine(provider, directory)));
         services.AddSingleton<IHostedService>(static provider => MemberLifetimeService.Create(
             provider, GetMember(provider), GetMember(provider).HostingOptions, new GuardedLogger<RaftNode>(provider)));

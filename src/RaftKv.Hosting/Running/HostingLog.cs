@@ -35,11 +35,6 @@ internal static partial class HostingLog
     [LoggerMessage(340, LogLevel.Warning, "{Work} is suspended on this replica, because SuspendBackgroundWork is set")]
     public static partial void Suspended(ILogger logger, string work);
 
-    [LoggerMessage(341, LogLevel.Warning,
-        "A new store is created in {Directory}, and the existing data in {Unused} is not used. The default directory is named after ClusterId and "
-        + "NodeId. If you changed one of them and need that data, change it back")]
-    public static partial void UnusedStore(ILogger logger, string directory, string unused);
-
     [LoggerMessage(356, LogLevel.Warning, "{Service} threw an exception after its leadership had ended. That does not stop the application")]
     public static partial void FailedAfterLeadership(ILogger logger, string service, Exception failure);
 

@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Hosting.Setup;
+using RaftKv.Node.Start;
 
 namespace RaftKv.Hosting.Running;
 
@@ -14,14 +15,16 @@ internal static class MemberDirectorySelector
     {
         ILoggerFactory? loggerFactory = provider.GetService<ILoggerFactory>();
         StoreOptionsConverter converter = RaftKvOptionsValidator.CreateConverter(options, provider.GetService<IHostEnvironment>());
+        string? firstDirectory = options.Storage is null ? converter.FindDataDirectory() : null;
+        NewStoreChecks checks = new NewStoreInspector(provider, options, firstDirectory).CreateChecks();
+        // A reservation creates files, which a start that will be refused must not leave behind.
         DataDirectoryReservation? reservation = DataDirectoryReservation.CountDefaultDirectories(options) is > 1 and var defaultDirectoryCount
-            ? DataDirectoryReservation.ReserveFirstFree(converter.CreateOptions(null).DataDirectory!, defaultDirectoryCount)
-            : null;
-        bool isDefaultDirectory = options.DataDirectory is null;
+            && (checks.DirectoryObjection is null || NewStoreInspector.FindDefaultStores(Path.GetDirectoryName(firstDirectory)!) is not [])
+                ? DataDirectoryReservation.ReserveFirstFree(firstDirectory!, defaultDirectoryCount)
+                : null;
         options.DataDirectory ??= reservation?.Path;
         KeyValueStoreOptions convertedOptions = converter.CreateOptions(loggerFactory);
-        if (convertedOptions.DataDirectory is { } directory)
-            provider.GetRequiredService<UnusedStoreDetector>().Add(options, directory, isDefaultDirectory);
+        convertedOptions.NewStoreChecks = checks;
         TMember member = create(convertedOptions);
         if (reservation is not null)
             _ = getCompletion(member).ContinueWith(

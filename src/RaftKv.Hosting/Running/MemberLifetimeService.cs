@@ -7,8 +7,7 @@ namespace RaftKv.Hosting.Running;
 
 /// <summary>Starts opening a member before the application's other services start, and closes it after all of them have stopped.</summary>
 internal sealed class MemberLifetimeService(
-    IHostedMember member, RaftKvOptions options, IHostApplicationLifetime? lifetime, IOptions<HostOptions> hostOptions,
-    UnusedStoreDetector unusedStores, ILogger logger)
+    IHostedMember member, RaftKvOptions options, IHostApplicationLifetime? lifetime, IOptions<HostOptions> hostOptions, ILogger logger)
     : BackgroundService, IHostedLifecycleService
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
@@ -17,8 +16,7 @@ internal sealed class MemberLifetimeService(
     private Task? _openTask;
 
     public static MemberLifetimeService Create(IServiceProvider provider, IHostedMember member, RaftKvOptions options, ILogger logger) => new(
-        member, options, provider.GetService<IHostApplicationLifetime>(), provider.GetRequiredService<IOptions<HostOptions>>(),
-        provider.GetRequiredService<UnusedStoreDetector>(), logger);
+        member, options, provider.GetService<IHostApplicationLifetime>(), provider.GetRequiredService<IOptions<HostOptions>>(), logger);
 
     public Task StartingAsync(CancellationToken cancellationToken)
     {
@@ -97,7 +95,6 @@ internal sealed class MemberLifetimeService(
             return;
         if (options.InMemory && !DocumentGenerationDetector.IsGenerating)
             HostingLog.InMemory(logger, options.SectionPath);
-        unusedStores.Report(logger);
         _openTask = OpenAsync();
         // Close the member at ApplicationStopped, the only event after all services have stopped. Services may stop concurrently, even in
         // StoppedAsync. The member's stop timeout bounds the wait.

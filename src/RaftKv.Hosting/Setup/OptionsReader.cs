@@ -49,7 +49,7 @@ internal static class OptionsReader
     public static void Read(IConfigurationSection section, RaftKvOptions options, Func<string, bool> belongsToOtherComponent, IConfiguration root)
     {
         options.SectionPath = section.Path;
-        options.HasBlankBackupKey = section[nameof(RaftKvOptions.BackupEncryptionKey)] is "";
+        options.EmptySettings.UnionWith(FindEmptySettings(section));
         foreach (IConfigurationSection setting in section.GetChildren())
         {
             if (OptionsByName.TryGetValue(setting.Key, out SettingDescriptor? option))
@@ -66,6 +66,7 @@ internal static class OptionsReader
     /// <summary>Sets a node's options from its section.</summary>
     public static void Read(IConfiguration root, HostedNodeOptions options)
     {
+        options.EmptySettings.UnionWith(FindEmptySettings(root.GetSection(HostedNodeOptions.SectionName)));
         foreach (IConfigurationSection setting in root.GetSection(HostedNodeOptions.SectionName).GetChildren())
         {
             if (NodeOptionsByName.TryGetValue(setting.Key, out SettingDescriptor? option))
@@ -83,6 +84,9 @@ internal static class OptionsReader
         .Where(setting => Similarity(setting.Key, optionName) >= MisspellingSimilarityMin
             && !ValidKeys.Contains(setting.Key, StringComparer.OrdinalIgnoreCase))
         .Select(setting => DescribeUnknownSetting(setting, optionName)).FirstOrDefault();
+
+    private static IEnumerable<string> FindEmptySettings(IConfigurationSection section) =>
+        section.GetChildren().Where(static setting => setting.Value == "").Select(static setting => setting.Key);
 
     private static T? ReadSubsection<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(
         RaftKvOptions options, T? subsectionOptions, IConfigurationSection section)

@@ -26,7 +26,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     public IReadOnlyList<string> FindErrors(Func<KeyValueStoreOptions, IEnumerable<string>> validate, IEnumerable<string> validKeys)
     {
         _errors.AddRange(FindPathErrors());
-        if (options is { HasBlankBackupKey: true, BackupEncryptionKey: null, Backup: not null })
+        if (options is { BackupEncryptionKey: null, Backup: not null } && options.EmptySettings.Contains(nameof(options.BackupEncryptionKey)))
             _errors.Add(BackupKeyRing.DescribeBlankKey(ConfigKey(nameof(options.BackupEncryptionKey))));
         if (_errors.Count > 0)
             return _errors;
@@ -41,12 +41,11 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
         IReadOnlyDictionary<NodeId, EndPoint> members = ReadMembers();
         NodeId self = FindOwnNodeId(members);
         EndPoint? address = ReadAddress(nameof(options.Address), options.Address);
-        string clusterId = options.ClusterId ?? new KeyValueStoreOptions().ClusterId;
         return OptionsPropertyTable<RaftKvOptions>.CopyMatchingOptionsTo(options, new KeyValueStoreOptions
         {
-            DataDirectory = options.Storage is null ? ResolvePath(options.DataDirectory ?? DefaultDirectory(clusterId, self)) : null,
+            DataDirectory = options.Storage is null ? FindDataDirectory(self) : null,
             LogDirectory = ResolvePathOrNull(options.LogDirectory),
-            ClusterId = clusterId,
+            ClusterId = ClusterId,
             NodeId = self,
             Members = members,
             Listen = ChooseListenAddress(members.GetValueOrDefault(self) ?? address, mustListen: members.Count > 1 || IsJoining),
@@ -61,6 +60,13 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
         }, nameof(options.DataDirectory), nameof(options.LogDirectory), nameof(options.ClusterId), nameof(options.Certificates),
             nameof(options.Backup), nameof(options.Restore));
     }
+
+    /// <summary>Returns the configured directory, or else the first default one.</summary>
+    public string FindDataDirectory() => FindDataDirectory(FindOwnNodeId(ReadMembers()));
+
+    private string FindDataDirectory(NodeId self) => ResolvePath(options.DataDirectory ?? DefaultDirectory(ClusterId, self));
+
+    private string ClusterId => options.ClusterId ?? new KeyValueStoreOptions().ClusterId;
 
     private bool IsJoining => options.JoinsExisting || options.JoinThrough is not null;
 

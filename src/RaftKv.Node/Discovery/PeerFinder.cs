@@ -263,7 +263,7 @@ internal sealed class PeerFinder
         : _contacts.IsFull ? $"it knows more than {PeerContactTable.AddressCountMax} addresses"
         : _contacts.All.FirstOrDefault(static contact => contact.LastProbeResponse is { HasCluster: true }) is { } foreignContact
             ? $"a cluster exists at {foreignContact.Address}, which it does not join because its own discovery (Peers) does not lead there"
-        : _discoveredReplicas.LookupFailureReason;
+        : _options.GetBootstrapObjection?.Invoke() ?? _discoveredReplicas.LookupFailureReason;
 
     // While discovery is down, keep using the addresses of current peers, so that an existing cluster survives the outage.
     private bool IsPeerWhileDiscoveryIsDown(string address) => _connectionPlanner.HasPeerAt(address) && _discoveredReplicas.IsDiscoveryDown(_nowTick);

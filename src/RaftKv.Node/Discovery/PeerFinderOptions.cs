@@ -15,6 +15,9 @@ internal sealed class PeerFinderOptions
 
     public required bool MayBootstrap { get; init; }
 
+    /// <inheritdoc cref="Workers.BootstrapObjectionMonitor.GetObjection"/>
+    public Func<string?>? GetBootstrapObjection { get; init; }
+
     /// <summary>The number of entries in the setting <c>Peers</c>, or 0 if the application provides the addresses.</summary>
     public int ConfiguredPeerCount { get; init; }
 

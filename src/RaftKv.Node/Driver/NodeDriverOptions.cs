@@ -127,6 +127,12 @@ public sealed class NodeDriverOptions
     /// <summary>The clock for <see cref="ReadOverlapPolicy"/>, which measures times far below a tick.</summary>
     internal TimeProvider? Time { get; init; }
 
+    /// <summary>Returns why this member must not help to elect a member with an empty log, or null. It must not block.</summary>
+    internal Func<string?>? GetBootstrapObjection { get; init; }
+
+    /// <summary>Called if the first leader that this driver learns of is this member.</summary>
+    internal Action? ElectedFirst { get; init; }
+
     /// <summary>Appends the known outages to the error of a request that found no leader.</summary>
     internal string AppendOutageDescription(string message) => Outages?.Invoke() is { Length: > 0 } outages ? $"{message} {outages}" : message;
 }

@@ -12,6 +12,7 @@ internal sealed class RaftEventDispatcher(DriverContext context, DriverComponent
         {
             case LeaderChanged change:
                 context.State.Leader = change.Leader;
+                components.Membership.DuplicateBootstrapGuard.OnLeaderChanged(change.Leader);
                 components.Requests.LeadershipTransfers.OnLeaderChanged(change.Leader);
                 components.Requests.ScheduleRetry();
                 break;

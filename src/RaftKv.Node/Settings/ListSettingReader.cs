@@ -14,6 +14,9 @@ internal static class ListSettingReader
     private const string ChainedProviderTypeName = "Microsoft.Extensions.Configuration.ChainedConfigurationProvider";
     private const string AssemblySuffix = ", Microsoft.Extensions.Configuration";
 
+    /// <summary>Whether a setting is present but has no entry, as when it is made of unset variables.</summary>
+    public static bool IsBlank(string? text) => text?.All(static letter => letter is ',' or ';' || char.IsWhiteSpace(letter)) == true;
+
     /// <summary>Returns the entries separated by commas, or null if there are none.</summary>
     /// <param name="section">The setting.</param>
     /// <param name="root">The configuration that contains the setting, or null if the caller has only the section.</param>

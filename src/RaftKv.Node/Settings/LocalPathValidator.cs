@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace RaftKv;
 
 /// <summary>Detects paths that were not meant as a local folder, although the file system would accept them as one.</summary>
@@ -28,9 +30,29 @@ internal static class LocalPathValidator
     /// <summary>Returns a path that is safe to print. If the value is a URL or a connection string, its secret is removed.</summary>
     public static string? Redact(string? path) => path is null ? null : IsConnectionString(path) ? "…" : UrlRedactor.RedactUrl(path);
 
-    /// <summary>Whether a path is a folder or lies below it. Symbolic links are not followed.</summary>
-    public static bool IsInside(string path, string folder) => Path.GetRelativePath(folder, path) is var relativePath
+    /// <summary>Returns an error message if a backup folder would be lost together with the data directory, and otherwise null.</summary>
+    public static string? FindBackupInsideDataError(string settingName, string? folder, string? dataDirectory) =>
+        IsUsable(folder) && IsUsable(dataDirectory)
+        && (IsInside(folder, dataDirectory) || IsInside(ResolveLinks(Path.GetFullPath(folder)), ResolveLinks(Path.GetFullPath(dataDirectory))))
+            ? $"{settingName} is {folder}, which is inside the data directory {dataDirectory}, so the backups would be lost together with the data. "
+                + "Use a folder on another disk or a bucket, and move any existing backups there."
+            : null;
+
+    private static bool IsUsable([NotNullWhen(true)] string? path) =>
+        !string.IsNullOrWhiteSpace(path) && !path.Contains('\0', StringComparison.Ordinal);
+
+    private static bool IsInside(string path, string folder) => Path.GetRelativePath(folder, path) is var relativePath
         && !Path.IsPathRooted(relativePath) && relativePath.Split(Path.DirectorySeparatorChar)[0] != "..";
+
+    // A link in a cycle does not exist as a folder, so the recursion ends.
+    private static string ResolveLinks(string fullPath)
+    {
+        if (Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(fullPath)) is not { } parent)
+            return fullPath;
+        parent = ResolveLinks(parent);
+        DirectoryInfo folder = new(Path.Combine(parent, Path.GetFileName(Path.TrimEndingDirectorySeparator(fullPath))));
+        return folder is { Exists: true, LinkTarget: { } target } ? ResolveLinks(Path.GetFullPath(target, parent)) : folder.FullName;
+    }
 
     private static string? DescribeProblem(string path)
     {

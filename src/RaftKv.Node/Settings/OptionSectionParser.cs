@@ -16,6 +16,9 @@ internal sealed class OptionSectionParser
 
     public IEnumerable<string> Errors => _errorsByPath.Values;
 
+    /// <summary>Says which list of members is blank, as from an unset variable. Null if none is.</summary>
+    public string? BlankListReason { get; private set; }
+
     public NodeId ReadNodeId(IConfigurationSection? section, NodeId fallback)
     {
         if (ReadText(section, "a member ID") is not { } text)
@@ -53,6 +56,7 @@ internal sealed class OptionSectionParser
         const string ExpectedFormat = "each member's ID and address, such as 1=127.0.0.1:7001,2=127.0.0.1:7002, or a section with the IDs as keys";
         if (section is null)
             return fallback;
+        RecordIfBlank(section);
         if (!string.IsNullOrEmpty(section.Value))
             return ReadList(section, withKeys: true) is { } text ? ParseMemberList(section, text, ExpectedFormat, fallback) : fallback;
         Dictionary<NodeId, EndPoint> members = new(fallback);
@@ -66,6 +70,12 @@ internal sealed class OptionSectionParser
                 _errorsByPath.TryAdd(memberSection.Path, $"{memberSection.Path} is empty, but must be the address of member {id}.");
         }
         return members;
+    }
+
+    private void RecordIfBlank(IConfigurationSection section)
+    {
+        if (ListSettingReader.IsBlank(section.Value))
+            BlankListReason = $"{section.Path} is blank";
     }
 
     private IReadOnlyDictionary<NodeId, EndPoint> ParseMemberList(
@@ -86,6 +96,7 @@ internal sealed class OptionSectionParser
     {
         if (section is null)
             return null;
+        RecordIfBlank(section);
         string? text = ListSettingReader.ReadCommaSeparated(section, root: null, withKeys, out string? error);
         if (error is not null)
             _errorsByPath[section.Path] = error;

@@ -134,10 +134,15 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
             store.NewClusterWriter.PersistBase(restoredState);
         if (SkipReason(restoredState.ConfigurationAt(restoredState.Last)) is { } reason)
             return new GroupInspection(group.Id, store, restoredState, reason);
+        bool raisesRevision = isMarked || (isStore && RaisesRevision(restoredState.ConfigurationAt(restoredState.Last)));
         if (isStore && !isCommitted && hasStoreFile)
-            Rehearse(group, restoredState);
-        return new GroupInspection(group.Id, store, restoredState, null, isMarked || (isStore && options.StoreRecovery!.RaisesRevision));
+            Rehearse(group, restoredState, raisesRevision);
+        return new GroupInspection(group.Id, store, restoredState, null, raisesRevision);
     }
+
+    private bool RaisesRevision(Configuration list) => options.StoreRecovery!.Raise == RevisionRaise.IfVoterIsDropped
+        ? list.Members().Any(member => member != self && list.IsVoter(member))
+        : options.StoreRecovery.Raise == RevisionRaise.Always;
 
     private static LogPosition? ReadKnownPosition(StoredGroup group, bool isStore)
     {
@@ -155,13 +160,13 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
     }
 
     // Finds damage and unsupported formats while the directory can still stay in its old cluster. Without a checkpoint, nothing takes effect.
-    private void Rehearse(StoredGroup group, RaftRestore restoredState)
+    private void Rehearse(StoredGroup group, RaftRestore restoredState, bool raisesRevision)
     {
         if (restoredState.ConfigurationAt(restoredState.Last).Format is var format && !options.SupportedLogFormats.Covers(format))
             throw NodeErrorFactory.FormatNotSupported(self, format, options.SupportedLogFormats);
         using IForcedClusterState state = options.StoreRecovery!.Open(directory.OpenStateMachineDirectory(group.Id));
         ApplyLog(group.Log, restoredState, state.Machine, writesCheckpoints: false);
-        if (options.StoreRecovery.RaisesRevision && state.Machine is IStoreStateMachine { RestoreGate.PartialRestoreReason: not null })
+        if (raisesRevision && state.Machine is IStoreStateMachine { RestoreGate.PartialRestoreReason: not null })
         {
             throw DirectoryErrors.WrongDirectory(
                 $"{group.StateFolder.Path} holds only a part of a backup, because its cluster was being restored. Nothing was changed. Force the "

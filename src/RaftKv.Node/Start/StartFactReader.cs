@@ -34,6 +34,11 @@ internal static class StartFactReader
         return facts with { IsPartial = !facts.HasUnfinishedRestore && PartialDirectoryDetector.IsPartial(root) };
     }
 
+    public static NewDirectoryFacts ReadNewDirectory(RaftNodeOptions options) => new(
+        NamesMembers: options.WaitsToJoin || options.Members.Count > 0, options.Voters,
+        ExpectsMembers: options is { ReasonToExpectMembers: not null, Storage: null or OsDirectory },
+        MayBeMisplaced: options.NewStoreChecks.DirectoryObjection is not null);
+
     /// <summary>Returns the place that an identity records for the log.</summary>
     public static LogPlace RecordedLogPlace(NodeIdentity? identity) => identity?.ExternalLogLocation switch
     {
@@ -123,7 +128,7 @@ internal static class StartFactReader
         }
     }
 
-    private static MemberSetting ReadSetting(RaftNodeOptions options) => options switch
+    public static MemberSetting ReadSetting(RaftNodeOptions options) => options switch
     {
         { UsesDiscovery: true } => MemberSetting.Discovers,
         { WaitsToJoin: true } => MemberSetting.Joins,

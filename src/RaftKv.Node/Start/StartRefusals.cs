@@ -18,6 +18,18 @@ internal static class StartRefusals
         _ => DirectoryErrors.WrongDirectory(DescribeIdentity(reason, IdentityFile.ReadLatest(root)!, root.Path, options)),
     };
 
+    public static RaftKvException ForNewDirectory(StartReason reason, RaftNodeOptions options)
+    {
+        string prefix = options.NewStoreChecks.SettingPrefix;
+        return NewStore(options, reason == StartReason.MisplacedDirectory
+            ? options.NewStoreChecks.DirectoryObjection!
+            : $"{options.ReasonToExpectMembers} and no setting names other members. Each replica would have its own data, and grant the same "
+                + $"locks. To form or join a cluster, set {prefix}Peers or {prefix}Members. To start a single, empty store, set {prefix}Voters to 1");
+    }
+
+    public static RaftKvException NewStore(RaftNodeOptions options, string objection) =>
+        DirectoryErrors.WrongDirectory($"No new store is created in {options.DataDirectory ?? options.Storage!.Path}, because {objection}.");
+
     public static RaftKvException ServerData(string path) => DirectoryErrors.WrongDirectory(
         $"The directory {path} holds the data of raftkv serve or of etcd, which an application cannot open. Use an empty directory, or create "
         + "the application's directory from a snapshot: raftkv snapshot restore FILE --embedded --data-dir=NEW.");

@@ -21,6 +21,8 @@ internal enum StartReason
     None,
     ServerData,
     LocalStore,
+    MisplacedDirectory,
+    MissingMembers,
     UnfinishedRestore,
     UnreadableIdentity,
     UnreadableBinding,

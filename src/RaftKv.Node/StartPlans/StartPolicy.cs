@@ -42,6 +42,21 @@ internal static class StartPolicy
         _ => new(Resume),
     };
 
+    /// <summary>Stage 1, only if the directory has no identity: would a new member be a second store? Nothing has been written yet.</summary>
+    /// <remarks>
+    /// An objection to bootstrapping (<see cref="NewStoreChecks"/>) refuses only a member that is alone. One with peers may replace a lost disk, so
+    /// it waits for their cluster instead.
+    /// </remarks>
+    public static StartPlan PlanNewDirectory(NewDirectoryFacts facts) => facts switch
+    {
+        // Next step: correct the working directory, or set DataDirectory.
+        { MayBeMisplaced: true } => new(Refuse, MisplacedDirectory),
+
+        // Each replica would be a cluster of its own. Next step: set Peers, or set Voters to 1.
+        { ExpectsMembers: true, NamesMembers: false, Voters: not 1 } => new(Refuse, MissingMembers),
+        _ => new(Resume),
+    };
+
     /// <summary>Stage 2: is the log where the settings say? A log in wal/ is moved to a newly configured place.</summary>
     public static StartPlan PlanLogLocation(LogLocationFacts facts) => facts switch
     {

@@ -17,6 +17,7 @@ internal static class MemberStarter
     /// <exception cref="RaftKvException">The start is refused.</exception>
     public static HostRuntime OpenHost(RaftNodeOptions options)
     {
+        CheckNewDirectory(options);
         DataDirectory directory = LockDirectory(options);
         Stack<IDisposable> openedResources = new([directory]);
         try
@@ -63,6 +64,8 @@ internal static class MemberStarter
         StartPlan plan = PlanWithListening(host, heard => StartPolicy.PlanGroup(facts with { Heard = heard }));
         if (plan.IsRefusal)
             throw StartRefusals.ForGroup(plan.Reason, recorded!.LatestConfiguration, unknownMembers, options, hostedGroup: ownsHost ? null : id);
+        if (plan.Action == StartAction.Bootstrap && facts.Setting == MemberSetting.Alone)
+            ThrowIfBootstrapIsObjectedTo(options);
         if (plan.Reason == StartReason.UnknownMembers)
             NodeLog.MembersUnknown(host.Logger, options.NodeId, id, string.Join(", ", unknownMembers));
         if (plan.Reason == StartReason.DialedByCluster)
@@ -75,6 +78,7 @@ internal static class MemberStarter
         log.Replacement.HasInitialState = markers.HasInitialState;
         if (StartPolicy.PlanInitialState(StartFactReader.ReadInitialState(host.RootDirectory, id, log, markers)).IsRefusal)
             throw RaftGroupLog.DamagedLogError(InitialStateMarker.DescribeLoss(host.RootDirectory, id));
+        options.NewStoreChecks.FirstLeader?.Load(host.RootDirectory);
         IStateMachine machine = openMachine(log);
         if (facts.IsSecondCluster)
             ResumeSecondCluster(host, markers.WasRestored);
@@ -93,6 +97,33 @@ internal static class MemberStarter
         plan = host.StartPlan.Then(plan).Then(group.RecoveryPlan);
         NodeLog.StartPlanned(host.Logger, options.NodeId, id, plan);
         return group;
+    }
+
+    // Runs without the lock, because locking creates the directory.
+    private static void CheckNewDirectory(RaftNodeOptions options)
+    {
+        StartPlan plan = StartPolicy.PlanNewDirectory(StartFactReader.ReadNewDirectory(options));
+        // A member that listens may be dialed by its cluster, so stage 5 decides about it.
+        bool bootstrapsAtOnce =
+            StartFactReader.ReadSetting(options) == MemberSetting.Alone && options.NewStoreChecks.FindBootstrapObjection is not null
+            && options is { Listen: null, ListenSocket: null, OpenTransport: null, Connections: null };
+        if (!(plan.IsRefusal || bootstrapsAtOnce) || HasMemberFiles(options))
+            return;
+        if (plan.IsRefusal)
+            throw StartRefusals.ForNewDirectory(plan.Reason, options);
+        ThrowIfBootstrapIsObjectedTo(options);
+    }
+
+    // The later stages have better advice for a member that has lost its identity, or whose restore was interrupted.
+    private static bool HasMemberFiles(RaftNodeOptions options) =>
+        Array.Exists(
+            [IdentityFile.FileName, LostLogGuard.MarkerFileName, DataDirectoryNames.IncompleteRestoreMarker],
+            name => options.Storage?.Exists(name) ?? ForeignDataDirectoryGuard.HasFile(options.DataDirectory!, name));
+
+    private static void ThrowIfBootstrapIsObjectedTo(RaftNodeOptions options)
+    {
+        if (options.NewStoreChecks.FindBootstrapObjection?.Invoke() is { } objection)
+            throw StartRefusals.NewStore(options, objection);
     }
 
     // A server's directory is recognized without the lock, because locking creates a file.

@@ -15,6 +15,7 @@ internal sealed class NodeDriverFactory(
     private static readonly int DefaultMessageBytesMax = new RaftOptions { Self = default }.MessageBytesMax;
 
     private readonly SplittableRandom _random = new((ulong)host.Scheduler.NextRandom());
+    private readonly BootstrapObjectionMonitor _bootstrapObjections = new(options.NewStoreChecks.FindBootstrapObjection, host.Scheduler);
     private volatile MemberListRecorder _memberLists = null!;
 
     /// <summary>Whether this member belonged to the group, according to its own log, when the last driver was created.</summary>
@@ -84,6 +85,11 @@ internal sealed class NodeDriverFactory(
             },
             MembersCommitted = memberLists.OnCommitted,
             Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
+            // A member that is alone has passed the check before it was opened, and one with Peers passes it during discovery.
+            GetBootstrapObjection = StartFactReader.ReadSetting(options) == MemberSetting.Listed ? _bootstrapObjections.GetObjection : null,
+            ElectedFirst = options is { NewStoreChecks.FirstLeader: { } marker, UsesDiscovery: false } && restoredState.Last == LogIndex.Zero
+                ? () => marker.Set(host.RootDirectory)
+                : null,
             Session = sessionId,
             Time = host.Scheduler,
             RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),

@@ -48,6 +48,14 @@ internal sealed class PartialRestoreStory
         }
     }
 
+    /// <summary>Returns a target with the plain backups of a small store.</summary>
+    public static SimulatedBackupTarget SaveBackup(ulong seed)
+    {
+        PartialRestoreStory story = new(seed);
+        story.SaveBackup();
+        return story._target;
+    }
+
     private static KeyValueStateMachine MachineOf(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
 
     private static bool HasSomeKeys(SimulatedNode node) => MachineOf(node).RevisionSignal.Revision is > 1 and < StoreRecovery.RevisionBump;

@@ -93,7 +93,8 @@ internal sealed class RestoreChecker(SimulatedBackupEnvironment environment, Spl
 
     public RestorePoint FindRestorePoint(RestoreOptions options) =>
         RestorePoint.Find(
-            options, new OfflineRestoreScheduler(environment.TrueWallTime, random), null, Target.EncryptionKeys.CreateRestoreKeys(), default);
+            options with { AllowsPlainFiles = Target.EncryptionKeys.HasPlainFiles }, new OfflineRestoreScheduler(environment.TrueWallTime, random),
+            null, Target.EncryptionKeys.CreateRestoreKeys(), default);
 
     public BackupReport BuildReport() =>
         BackupReport.Examine(

@@ -83,7 +83,8 @@ internal sealed class RestoredCluster : IDisposable
     {
         Task StartRestore() => new BootstrapRestoreRunner(Node.Requests!, Machine, new KeyValueStoreOptions
         {
-            Restore = restoreOptions, RequestBytesMax = 512 + random.Next(1024), TimeProvider = Environment.CreateClock(Node),
+            Restore = restoreOptions with { AllowsPlainFiles = Environment.Target.EncryptionKeys.HasPlainFiles },
+            RequestBytesMax = 512 + random.Next(1024), TimeProvider = Environment.CreateClock(Node),
             BackupEncryptionKey = Environment.Target.EncryptionKeys.KeysForRestore.Current,
             PreviousBackupEncryptionKey = Environment.Target.EncryptionKeys.KeysForRestore.Previous,
         }, default).EnsureRestoredAsync();

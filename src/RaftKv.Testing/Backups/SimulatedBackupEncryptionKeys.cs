@@ -21,6 +21,9 @@ internal sealed class SimulatedBackupEncryptionKeys(string? mode)
     public (string? Current, string? Previous) KeysForNextProcess() =>
         mode is "enabling" or "rotating" && _processCount++ % 2 == 0 ? (KeysForRestore.Previous, FirstKey) : KeysForRestore;
 
+    /// <summary>Whether some members save without a key, so that a restore must accept plain files.</summary>
+    public bool HasPlainFiles => mode == "enabling";
+
     public BackupKeyRing CreateRestoreKeys() => new(KeysForRestore.Current, KeysForRestore.Previous);
 
     /// <summary>Throws unless the newest state needs only the current key. An operator relies on that to retire the previous key.</summary>

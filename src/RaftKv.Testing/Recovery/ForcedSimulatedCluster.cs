@@ -1,5 +1,6 @@
 using RaftKv.Backups;
 using RaftKv.Node;
+using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
@@ -25,7 +26,7 @@ internal sealed class ForcedSimulatedCluster : IDisposable
     /// <param name="random">Decides the interruptions and the timing.</param>
     /// <param name="grows">
     /// Whether the cluster is for <see cref="ForcedClusterGrowth"/>. It then has small messages, and usually keeps its revision and its log, as with
-    /// <c>raftkv serve --force-new-cluster</c> or a custom state machine.
+    /// a custom state machine.
     /// </param>
     public ForcedSimulatedCluster(SurvivorDisk survivor, SplittableRandom random, bool grows = false)
     {
@@ -134,7 +135,7 @@ internal sealed class ForcedSimulatedCluster : IDisposable
     {
         KeyValueStoreOptions options = new() { Storage = disk.Root };
         if (_keepsRevision)
-            ClusterRecovery.ForceNewCluster(ForcedClusterStore.CreateNodeOptions(options, raisesRevision: false), ClusterId, machineApplied: null);
+            ClusterRecovery.ForceNewCluster(ForcedClusterStore.CreateNodeOptions(options, raise: RevisionRaise.Never), ClusterId, null);
         else
             StoreRecovery.ForceNewCluster(options, ClusterId);
     }

@@ -113,6 +113,9 @@ public sealed class SimulatedClusterOptions
     /// <summary>The application's code that throws, or null if the scenario has none.</summary>
     internal ApplicationFaults? ApplicationFaults { get; init; }
 
+    /// <inheritdoc cref="Node.Start.NewStoreChecks"/>
+    internal Node.Start.NewStoreChecks NewStoreChecks { get; init; } = new();
+
     /// <summary>The options of a member's process. Timeouts that this class does not set have their default number of ticks.</summary>
     internal RaftNodeOptions CreateNodeOptions(
         SimulatedNode node, bool isInitialMember, TimeProvider scheduler, INodeTestHooks? testHooks, Func<TransportSetup, ITransport>? openTransport,
@@ -127,6 +130,7 @@ public sealed class SimulatedClusterOptions
             StoreRecovery = ForcedClusterId is null ? null : ForcedClusterStore.CreateNodeOptions(new()).StoreRecovery,
             Storage = node.Disk.Root,
             LogDirectory = node.LogDirectory,
+            NewStoreChecks = NewStoreChecks,
             Members = Enumerable.Range(1, isInitialMember && Peers is null ? Members : 0).Select(static id => new NodeId(id))
                 .ToDictionary(static id => id, SimulatedCluster.AddressOf),
             JoinsExisting = !isInitialMember && Peers is null,

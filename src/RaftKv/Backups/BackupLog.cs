@@ -31,10 +31,6 @@ internal static partial class BackupLog
         + "To restore the backup, " + RestoreGate.StartOverAdvice + ". Keep the old directories, because the backup may lack their data")]
     public static partial void RestoreIgnored(ILogger logger, NodeId node, long revision);
 
-    [LoggerMessage(237, LogLevel.Warning, "Backup:Folder {Folder} is inside the data directory {Directory}, so the backups are lost together with "
-        + "the data. Use a folder on another disk, or a bucket")]
-    public static partial void InsideDataDirectory(ILogger logger, string folder, string directory);
-
     [LoggerMessage(238, LogLevel.Warning, "Node {Node} is restoring a backup: {Warning}")]
     public static partial void RestoreWarning(ILogger logger, NodeId node, string warning);
 

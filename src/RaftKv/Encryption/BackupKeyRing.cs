@@ -60,6 +60,13 @@ internal sealed class BackupKeyRing
     public BackupKeyRing Union(BackupKeyRing otherRing) =>
         new(Current ?? otherRing.Current, [.. _keys.Concat(otherRing._keys).DistinctBy(static key => key.Id)]);
 
+    /// <summary>Whether a restore with these keys must distrust a file with the given key ID, which is 0 for a plain file.</summary>
+    public bool Distrusts(long keyId) => keyId == 0 && Current is not null;
+
+    /// <summary>Explains why a plain file is refused, in a phrase that follows the file's name or "it".</summary>
+    public static string DescribePlainFile(string remedy) =>
+        $"is not encrypted, although there is an encryption key, so anyone with write access could have put it there. If you trust it, {remedy}";
+
     /// <summary>Describes a key that is not among these, in a phrase that follows "is encrypted with".</summary>
     public string DescribeMissingKey(long id) => $"key {BackupKey.FormatId(id)}, but " + (IsEmpty
         ? "no backup encryption key is set"

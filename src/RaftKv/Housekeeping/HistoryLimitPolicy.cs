@@ -1,22 +1,24 @@
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
-using RaftKv.Node;
 using RaftKv.Records;
 
 namespace RaftKv.Housekeeping;
 
 /// <summary>Decides whether the default history limit applies, and keeps the records that all members base this decision on.</summary>
 /// <remarks>
-/// The default applies to a cluster that was bootstrapped with Peers, and to a store that was small when it got a replicated object. Each fact has
-/// its own record, because earlier releases read and write these records while they share a cluster with this one.
+/// The default applies to a cluster that was bootstrapped with Peers or without a history option, and to a store that was small when it got a
+/// replicated object. Each fact has its own record, because earlier releases read and write these records while they share a cluster with this one.
 /// </remarks>
-internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, KeyValueStoreOptions options, Func<bool> isConfiguredInitialMember)
+internal sealed class HistoryLimitPolicy(LazyRaftNode node, StoreReader reader, KeyValueStoreOptions options)
 {
     /// <summary>
     /// Marks a single member that was restored without history. Its configured ID then does not mean that the cluster predates Peers.
     /// </summary>
     public const string RestoredRecordName = "raftkv/restored";
+
+    /// <summary>Marks a store that was created without a history option, or was small when it got a replicated object or an integration.</summary>
+    public const string DefaultHistoryLimitRecordName = "raftkv/bound-for-objects";
 
     /// <summary>A store of this size may keep its history on purpose.</summary>
     public const long LargeStoreBytes = 64 * 1024 * 1024;
@@ -26,11 +28,9 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
     // Marks a cluster that existed before Peers was configured. Such a cluster keeps its history.
     private const string PredatesPeersRecordName = "raftkv/older-than-peers";
 
-    // Marks a store that was small when it got a replicated object or an integration. Their writes accumulate history that the user did not ask for.
-    private const string DefaultHistoryLimitRecordName = "raftkv/bound-for-objects";
-
     private readonly bool _usesPeers = options is { Peers: not null } or { PeerSource: not null };
     private bool? _isRestoredWithoutHistory;
+    private bool _isDefaultLimitRecorded;
 
     /// <summary>Whether the history is limited by age or by the number of revisions.</summary>
     public bool HasAgeOrRevisionLimit => options.HistoryRevisionsMax > 0 || options.HistoryTimeMax > TimeSpan.Zero;
@@ -47,9 +47,16 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
     /// <summary>The change that the leader should propose, so that the decision outlasts the current members. Null if none is due.</summary>
     public UpdateRecordsCommand? PendingRecordCommand => !IsDecisionRecorded && FindPendingRecordChange() is { } change ? new([change]) : null;
 
+    /// <summary>The change by which the first leader gives the other members the default limit, even after it has stepped down.</summary>
+    public UpdateRecordsCommand? PendingDefaultLimitCommand =>
+        node.HasCreatedStoreWithDefaults && !_isDefaultLimitRecorded && TryHasRecord(DefaultHistoryLimitRecordName) is { } isRecorded
+        && !(_isDefaultLimitRecorded = isRecorded)
+            ? new([new RecordChange { Name = DefaultHistoryLimitRecordName }])
+            : null;
+
     private bool UsesDefaultLimitForPeers => _usesPeers && options.HistoryBytesMax is null;
 
-    private bool IsRetentionUnconfigured => options.HistoryBytesMax is null && !HasAgeOrRevisionLimit;
+    private bool IsRetentionUnconfigured => !options.HasHistoryOption;
 
     // Whether any member's ID was configured by hand. Earlier releases did not record that Peers bootstrapped a cluster, so after the initial members
     // have left, the IDs are the only evidence. Peers generates IDs of twelve digits. An operator can choose such an ID too, so the IDs can prove
@@ -57,7 +64,7 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
     private bool HasManuallyAssignedId =>
         node.Status.Raft.Configuration.Members().Any(static member => member.Value is < 100_000_000_000 or > 999_999_999_999);
 
-    private bool HasManuallyConfiguredMember => HasManuallyAssignedId || isConfiguredInitialMember();
+    private bool HasManuallyConfiguredMember => HasManuallyAssignedId || node.ConcreteNode is { IsConfiguredInitialMember: true };
 
     /// <summary>Returns the limit, or 0 for none.</summary>
     /// <exception cref="RaftKvException">The store cannot be read.</exception>
@@ -66,7 +73,9 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
         bool predatesPeers = UsesDefaultLimitForPeers
             && ((HasManuallyConfiguredMember && !HasRecord(RestoredRecordName)) || HasRecord(PredatesPeersRecordName));
         long limitBytes = predatesPeers ? 0 : ConfiguredLimitBytes;
-        return limitBytes == 0 && IsRetentionUnconfigured && HasRecord(DefaultHistoryLimitRecordName) ? DefaultLimitBytes : limitBytes;
+        return limitBytes == 0 && IsRetentionUnconfigured && (node.HasCreatedStoreWithDefaults || HasRecord(DefaultHistoryLimitRecordName))
+            ? DefaultLimitBytes
+            : limitBytes;
     }
 
     /// <summary>Whether the default limit applies. Nobody has asked for that history, so it is dropped before a write is rejected.</summary>
@@ -101,12 +110,14 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
         return IsRestoredWithoutHistory() == true ? new RecordChange { Name = RestoredRecordName, IsDeletion = true } : null;
     }
 
+    private bool? IsRestoredWithoutHistory() => _isRestoredWithoutHistory ??= TryHasRecord(RestoredRecordName);
+
     // Returns null while the store cannot be read.
-    private bool? IsRestoredWithoutHistory()
+    private bool? TryHasRecord(string recordName)
     {
         try
         {
-            return _isRestoredWithoutHistory ??= HasRecord(RestoredRecordName);
+            return HasRecord(recordName);
         }
         catch (RaftKvException)
         {

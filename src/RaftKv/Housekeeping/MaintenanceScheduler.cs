@@ -101,15 +101,14 @@ internal sealed class MaintenanceScheduler : IDisposable
             // The stored samples come first, so that each restart does not add a sample.
             if (_revisionAgeRecord is { IsLoaded: true })
                 _revisionAges!.Record(now, _machine.RevisionSignal.Revision);
-            if (status.TermIfLeader is not { } term)
-                return;
-            if (status.IsStateDisputed || term != _term)
+            if (status.TermIfLeader is { } term && (status.IsStateDisputed || term != _term))
                 (_term, _consistentSince) = (term, now);
             command = _isProposing ? null
-                : NextAlarmCommand(status, now, isFull, shouldDropHistory)
-                    ?? (StoreCommand?)NextCompactionCommand(now, shouldDropHistory) ?? NextRecordCommand(status, now);
+                : status.TermIfLeader is null ? NextDefaultLimitCommand(status)
+                : NextAlarmCommand(status, now, isFull, shouldDropHistory) ?? (StoreCommand?)NextCompactionCommand(now, shouldDropHistory)
+                    ?? NextDefaultLimitCommand(status) ?? NextRecordCommand(status, now);
             _isProposing |= command is not null;
-            if (shouldDropHistory || (_spaceMonitor.HasQuota && _historySizeMonitor.BytesMax > 0))
+            if (shouldDropHistory || (status.TermIfLeader is not null && _spaceMonitor.HasQuota && _historySizeMonitor.BytesMax > 0))
                 ShortenIntervalAfterWrites();
         }
         if (command is not null)
@@ -155,9 +154,13 @@ internal sealed class MaintenanceScheduler : IDisposable
     }
 
     private UpdateRecordsCommand? NextRecordCommand(RaftNodeStatus status, TimeSpan now) =>
-        MachineFormat.HasRecords(status.ActiveFormat.Machine) && _machine.Metadata.Alarms.Count == 0
-            ? _historySizeMonitor.Policy.PendingRecordCommand ?? _revisionAgeRecord?.TakeDueCommand(now, status.NodeId)
-            : null;
+        AcceptsRecords(status) ? _historySizeMonitor.Policy.PendingRecordCommand ?? _revisionAgeRecord?.TakeDueCommand(now, status.NodeId) : null;
+
+    private UpdateRecordsCommand? NextDefaultLimitCommand(RaftNodeStatus status) =>
+        status.IsReady && !status.IsWitness && AcceptsRecords(status) ? _historySizeMonitor.Policy.PendingDefaultLimitCommand : null;
+
+    private bool AcceptsRecords(RaftNodeStatus status) =>
+        MachineFormat.HasRecords(status.ActiveFormat.Machine) && _machine.Metadata.Alarms.Count == 0;
 
     private ChangeAlarmCommand CreateRaiseAlarmCommand(AlarmKind kind) =>
         new(new StoreAlarm { Kind = kind, Member = _node.Status.NodeId, EndsByItself = !_requiresManualAlarmClear }, clearsAlarm: false);
@@ -221,7 +224,8 @@ internal sealed class MaintenanceScheduler : IDisposable
     private void OnCommandApplied(StoreCommand command)
     {
         NodeId nodeId = _node.Status.NodeId;
-        if (command is UpdateRecordsCommand { Changes: [{ Name: not BlobNames.RevisionAgesRecordName }] })
+        if (command is UpdateRecordsCommand
+            { Changes: [{ Name: not (BlobNames.RevisionAgesRecordName or HistoryLimitPolicy.DefaultHistoryLimitRecordName) }] })
             _historySizeMonitor.Policy.IsDecisionRecorded = true;
         else if (command is CompactCommand compaction)
             StoreLogMessages.Compacted(_logger, nodeId, compaction.Revision);

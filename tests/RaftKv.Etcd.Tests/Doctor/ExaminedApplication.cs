@@ -76,6 +76,7 @@ internal sealed class ExaminedApplication(int size) : IExaminedCluster
             ? new PemCertificateSource(files["peer.crt"], files["peer.key"], files["ca.crt"]) { AcceptsUnnamed = true, LookInterval = TimeSpan.Zero }
             : null,
         StoreBytesMax = setup.QuotaBytes + (setup.QuotaBytes / 7),
+        HistoryBytesMax = 0,
         Backup = setup.BackupFolder is null ? null : new BackupOptions { Folder = setup.BackupFolder, Interval = TimeSpan.FromSeconds(1) },
         LogSegmentBytes = 4 << 20,
         StopTimeout = TimeSpan.FromSeconds(1),

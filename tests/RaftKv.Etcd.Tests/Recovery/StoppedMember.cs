@@ -206,7 +206,7 @@ internal sealed class StoppedMember : IDisposable
         if (Kind is DirectoryKind.Etcd or DirectoryKind.TakenOver)
         {
             await Tool.SucceedAsync("snapshot", "restore", Input(Kind == DirectoryKind.Etcd ? "snapshot" : "early snapshot"), $"--data-dir={Data}",
-                $"--initial-cluster={Seat.Cluster(_seat)}");
+                $"--initial-cluster={Seat.Cluster(_seat)}", "--bump-revision=0");
         }
         if (Kind == DirectoryKind.Etcd)
             return;

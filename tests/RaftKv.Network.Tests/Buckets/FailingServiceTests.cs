@@ -100,9 +100,13 @@ public sealed class FailingServiceTests
             return Error(403, "AccessDenied");
         });
         TimeSpan brief = TimeSpan.FromMilliseconds(50);
+        // A new store would be refused, because the bucket might have its backups.
+        MemoryDirectory storage = new();
+        await using (KeyValueStore first = await KeyValueStore.OpenAsync(new() { Storage = storage, RequestTimeout = Until.WaitLimit }))
+            await first.PutAsync("k", "v");
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new()
         {
-            Storage = new MemoryDirectory(),
+            Storage = storage,
             RequestTimeout = Until.WaitLimit,
             StopTimeout = TimeSpan.FromSeconds(1),
             Backup = new() { Target = target, Interval = brief, Timeout = hangs ? brief : Until.WaitLimit },

@@ -15,6 +15,7 @@ public sealed partial class DirectoryFileTests
         ("BootstrapProposalFile.cs", 1, ["binding", "binding.new"]),
         ("LogOwnerFile.cs", 1, ["wal/owner", "wal/owner.next", "wal/owner.new"]),
         ("LostLogGuard.cs", 1, ["log.created"]),
+        ("FirstLeaderMarker.cs", 1, ["first-leader"]),
         ("DataDirectory.cs", 1, ["wal/missing.wal.damaged"]),
         ("StateFileLocator.cs", 1, ["store.created"]),
         ("DataDirectorySeeder.cs", 2, ["founding", "restored"]),

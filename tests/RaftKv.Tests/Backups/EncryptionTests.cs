@@ -150,12 +150,12 @@ public sealed class EncryptionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_restore_with_a_key_warns_once_about_plain_files()
+    public async Task A_restore_with_a_key_warns_once_about_plain_files_that_it_allows()
     {
         Requires.BackupEncryption();
         await SaveAsync(null, null, "plain");
 
-        await _site.OpenAsync(Empty(New, _site.Newest));
+        await _site.OpenAsync(Empty(New, _site.Newest with { AllowsPlainFiles = true }));
 
         Assert.Single(_site.Log.Lines, line => line.Contains("is not encrypted", StringComparison.Ordinal));
     }

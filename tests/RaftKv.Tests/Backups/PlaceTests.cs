@@ -38,16 +38,13 @@ public sealed class PlaceTests
     }
 
     [Long]
-    [Theory]
-    [InlineData("data/backups", true)]
-    [InlineData("other/../data/a/b", true)]
-    [InlineData("data-backups", false)]
-    public async Task A_folder_inside_the_data_directory_works_but_gets_a_warning(string folder, bool warns)
+    [Fact]
+    public async Task A_folder_whose_name_begins_like_the_data_directory_is_not_inside_it()
     {
         await using Site site = new();
 
-        await Site.SavedAsync(await site.OpenAsync(site.Backup with { Folder = site.PathOf(folder) }, directory: site.PathOf("data")));
+        await Site.SavedAsync(await site.OpenAsync(site.Backup with { Folder = site.PathOf("data-backups") }, directory: site.PathOf("data")));
 
-        Assert.Equal(warns ? 1 : 0, site.Log.Lines.Count(line => line.Contains("is inside the data directory", StringComparison.Ordinal)));
+        Assert.NotEmpty(Directory.GetFiles(site.PathOf("data-backups")));
     }
 }

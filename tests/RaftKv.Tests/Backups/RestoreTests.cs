@@ -187,7 +187,14 @@ public sealed class RestoreTests
         await Site.PutAsync(first, "who", "nobody");
         await Site.SavedAsync(first);
         string history = RestorePoint.Find(site.Newest).History;
-        KeyValueStore second = await site.OpenAsync(site.Backup with { Keep = 1 }, isClone ? site.Newest : null);
+        string directory = site.NewDirectory();
+        if (!isClone)
+        {
+            // A new cluster needs an empty folder, but an existing one may be given a shared one.
+            await using KeyValueStore existing = await site.OpenAsync(backup: null, directory: directory);
+            await Site.PutAsync(existing, "who", "nobody");
+        }
+        KeyValueStore second = await site.OpenAsync(site.Backup with { Keep = 1 }, isClone ? site.Newest : null, directory);
         await Site.PutAsync(second, "who", "second");
         await Site.SavedAsync(second);
         await Site.PutAsync(first, "who", "first");

@@ -68,7 +68,8 @@ public sealed class AlarmTests
     {
         SimulatedDisk disk = new(new Raft.SplittableRandom(1));
         await using KeyValueStore store = await KeyValueStore.OpenAsync(
-            new() { Storage = disk.Root, StoreBytesMax = BytesMax, AlarmsStay = true, RequestTimeout = OneMember.RequestTime }, Cancel);
+            new() { Storage = disk.Root, StoreBytesMax = BytesMax, HistoryBytesMax = 0, AlarmsStay = true, RequestTimeout = OneMember.RequestTime },
+            Cancel);
         byte[] value = Incompressible.Bytes((int)BytesMax / 4);
         while (store.Alarms.Current.Count == 0)
         {

@@ -70,6 +70,7 @@ public sealed class HistoryBytesTests
             Storage = new SimulatedDisk(new SplittableRandom(1)).Root,
             RequestTimeout = OneMember.RequestTime,
             LoggerFactory = log,
+            HistoryBytesMax = 0,
         });
         for (int i = 0; i < 70; i++)
             await store.PutAsync("k"u8.ToArray(), Incompressible.Bytes(Megabyte));
@@ -87,11 +88,11 @@ public sealed class HistoryBytesTests
     [InlineData("founded by peers", true)]
     [InlineData("grown", false, Traits = ["Category", "Long"])]
     [InlineData("grown, and the first member has left", false, Traits = ["Category", "Long"])]
-    public async Task Only_a_cluster_bootstrapped_through_Peers_has_a_default_history_bound(string story, bool isBounded)
+    public async Task Peers_give_the_default_history_bound_only_to_a_cluster_that_they_bootstrap(string story, bool isBounded)
     {
         using TemporaryFolder folder = new();
         IPEndPoint address = FreePorts.Pick(1)[0];
-        KeyValueStoreOptions alone = new() { DataDirectory = folder.Path };
+        KeyValueStoreOptions alone = new() { DataDirectory = folder.Path, HistoryBytesMax = 0 };
         if (story == "grown")
             await (await KeyValueStore.OpenAsync(alone)).DisposeAsync();
         await using KeyValueStore store = await KeyValueStore.OpenAsync(WithPeers(folder, address));
@@ -125,7 +126,8 @@ public sealed class HistoryBytesTests
     {
         using TemporaryFolder folder = new();
         IPEndPoint address = FreePorts.Pick(1)[0];
-        await using (KeyValueStore alone = await KeyValueStore.OpenAsync(new() { DataDirectory = folder.Path, NodeId = new NodeId(id) }))
+        KeyValueStoreOptions unlimited = new() { DataDirectory = folder.Path, NodeId = new NodeId(id), HistoryBytesMax = 0 };
+        await using (KeyValueStore alone = await KeyValueStore.OpenAsync(unlimited))
         {
             // Leaves the directory as earlier releases did, without a record.
             alone.HistoryMonitor.Policy.IsDecisionRecorded = true;

@@ -28,6 +28,8 @@ internal sealed class OneMember : IAsyncDisposable
             Storage = used.Root,
             RequestTimeout = requestTimeout ?? RequestTime,
             StoreBytesMax = storeBytesMax,
+            // Tests fill a quota with history, which the default limit would drop.
+            HistoryBytesMax = storeBytesMax > 0 ? 0 : null,
             LeaseTimeProvider = leaseTime,
         };
         return new OneMember(await KeyValueStore.OpenAsync(options), used);

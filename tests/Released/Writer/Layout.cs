@@ -40,6 +40,7 @@ internal static class Layout
         DataDirectory = directory,
         ClusterId = ClusterId,
         StoreBytesMax = 1 << 20,
+        HistoryBytesMax = 0,
         LogSegmentBytes = 1 << 20,
         RequestTimeout = RequestTimeout,
         TimeProvider = time ?? TimeProvider.System,

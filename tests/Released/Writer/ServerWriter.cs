@@ -27,8 +27,8 @@ internal static class ServerWriter
         }
 
         await GoOnAsync(Path.Combine(target, "taken-over"));
-        await ServerProcess.RunAsync("snapshot", "restore", snapshot, $"--data-dir={Path.Combine(target, "restored")}");
-        await ServerProcess.RunAsync("snapshot", "restore", snapshot, $"--data-dir={Path.Combine(target, "restored-and-used")}");
+        await ServerProcess.RunAsync("snapshot", "restore", snapshot, $"--data-dir={Path.Combine(target, "restored")}", "--bump-revision=0");
+        await ServerProcess.RunAsync("snapshot", "restore", snapshot, $"--data-dir={Path.Combine(target, "restored-and-used")}", "--bump-revision=0");
         await GoOnAsync(Path.Combine(target, "restored-and-used"));
     }
 

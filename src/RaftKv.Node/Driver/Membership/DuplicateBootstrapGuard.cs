@@ -7,7 +7,8 @@ namespace RaftKv.Node.Driver;
 
 /// <summary>
 /// Keeps an initial member with an empty log from bootstrapping the group a second time. The member cannot tell a first start from a lost disk, so it
-/// queries the others. While any of them has the group's data, this member does not help to elect a member with an empty log.
+/// queries the others. While any of them has the group's data, or <see cref="NewStoreChecks"/> objects, this member does not help to elect a member
+/// with an empty log.
 /// </summary>
 /// <remarks>
 /// A member's report that it has data stays valid while it is down, because it may have been stopped for a recovery from its data. Only its own
@@ -36,6 +37,7 @@ internal sealed class DuplicateBootstrapGuard
     private NodeId[] _awaitedMembers = [];
     private LogIndex _candidateLogIndexMin;
     private bool _isGuardLifted;
+    private bool _hasKnownLeader;
 
     public DuplicateBootstrapGuard(DriverContext context, RaftStatus initialStatus)
     {
@@ -67,6 +69,13 @@ internal sealed class DuplicateBootstrapGuard
         else if (announcement.IsCommitted || !announcement.Configuration.Incarnations.IsEmpty)
             MarkHasData(from, announcement.IsCommitted ? announcement.Index : FirstEntryIndex);
         UpdateCandidateLogIndexMin();
+    }
+
+    public void OnLeaderChanged(NodeId leader)
+    {
+        if (!_hasKnownLeader && leader == _context.Options.Self)
+            _context.Options.ElectedFirst?.Invoke();
+        _hasKnownLeader |= leader != NodeId.None;
     }
 
     /// <summary>Records that a member is unreachable.</summary>
@@ -115,13 +124,15 @@ internal sealed class DuplicateBootstrapGuard
         _awaitedMembers = [.. _membersYetToRespond.Where(IsStillWaitingFor)];
         foreach (NodeId memberWithData in _isGuardLifted ? [] : _context.Options.Connections.TakeMembersWithData?.Invoke() ?? [])
             MarkHasData(memberWithData, FirstEntryIndex);
+        string? objection = _isGuardLifted || _membersWithData.Count > 0 ? null : _context.Options.GetBootstrapObjection?.Invoke();
         LogIndex candidateLogIndexMin = _membersWithData.Count > 0
             ? _membersWithData.Values.Max()
-            : _awaitedMembers.Length > 0 ? FirstEntryIndex : LogIndex.Zero;
+            : _awaitedMembers.Length > 0 || objection is not null ? FirstEntryIndex : LogIndex.Zero;
         if (candidateLogIndexMin != _candidateLogIndexMin)
             _context.Core.RequireLog(_candidateLogIndexMin = candidateLogIndexMin);
         BootstrapBlockedReason = _membersWithData.Count > 0
             ? DescribeMembersWithData()
+            : objection is not null ? $"Member {_context.Options.Self} has no data, and does not bootstrap a cluster, because {objection}."
             : _awaitedMembers.Length > 0 && HasWaited(ResponseWaitElectionTimeouts) ? DescribeAwaitedMembers() : null;
     }
 

@@ -4,7 +4,7 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// One attempt of a restore to list a target, or to open and read a file. A call that makes no progress for <see cref="BucketRequest.IdleTimeMax"/>
+/// One attempt of a restore to list a target, or to open and read a file. A call that makes no progress for <see cref="IdleTimeMax"/>
 /// is cancelled and abandoned. All calls share one token, because an open stream may keep it.
 /// </summary>
 internal sealed class BackupReadAttempt : IDisposable
@@ -26,6 +26,8 @@ internal sealed class BackupReadAttempt : IDisposable
         _timeoutSource = new CancellationTokenSource(Timeout.InfiniteTimeSpan, clock ?? TimeProvider.System);
         _linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _timeoutSource.Token);
     }
+
+    public TimeSpan IdleTimeMax { get; init; } = BucketRequest.IdleTimeMax;
 
     public IReadOnlyList<string> ListFileNames(IBackupTarget target) =>
         CallWithTimeout(() => target.ListAsync(_linkedSource.Token).GetAwaiter().GetResult());
@@ -58,7 +60,7 @@ internal sealed class BackupReadAttempt : IDisposable
         catch (Exception) when (_linkedSource.IsCancellationRequested)
         {
             _restoreCancellation.ThrowIfCancellationRequested();
-            throw new IOException($"The backup target made no progress for {BucketRequest.IdleTimeMax.TotalSeconds} s.");
+            throw new IOException($"The backup target made no progress for {IdleTimeMax.TotalSeconds} s.");
         }
         finally
         {
@@ -91,7 +93,7 @@ internal sealed class BackupReadAttempt : IDisposable
         {
             _isCallInFlight = isInFlight;
 #pragma warning disable RS0030 // The source has a TimeProvider.
-            _timeoutSource.CancelAfter(isInFlight ? BucketRequest.IdleTimeMax : Timeout.InfiniteTimeSpan);
+            _timeoutSource.CancelAfter(isInFlight ? IdleTimeMax : Timeout.InfiniteTimeSpan);
 #pragma warning restore RS0030
         }
     }
@@ -102,7 +104,7 @@ internal sealed class BackupReadAttempt : IDisposable
         {
             if (_isCallInFlight)
 #pragma warning disable RS0030 // The source has a TimeProvider.
-                _timeoutSource.CancelAfter(BucketRequest.IdleTimeMax + transitTime);
+                _timeoutSource.CancelAfter(IdleTimeMax + transitTime);
 #pragma warning restore RS0030
         }
     }

@@ -15,7 +15,6 @@ internal sealed class BackupReader
     private readonly BlockingJobRunner _jobRunner;
     private readonly BackupReadRetryPolicy _retryPolicy;
     private readonly CancellationToken _cancellation;
-    private bool _hasReadUnencryptedFile;
 
     /// <param name="target">The backup target.</param>
     /// <param name="timeProvider">Selects the scheduler for threads and pauses.</param>
@@ -114,17 +113,8 @@ internal sealed class BackupReader
     {
         using IEnumerator<ReadOnlyMemory<byte>> pieces = download.ReadPieces().GetEnumerator();
         using ChunkEnumeratorStream file = new(pieces);
-        foreach (ReadOnlyMemory<byte> piece in BackupFileCodec.DecodeAndVerify(name, file, DecryptionKeys, keyId => OnKeyIdRead(name, keyId)))
+        foreach (ReadOnlyMemory<byte> piece in BackupFileCodec.DecodeAndVerify(name, file, DecryptionKeys, keyId => LastFileEncryptionKeyId = keyId))
             yield return piece;
-    }
-
-    // Accepts unencrypted files, so that encryption can be enabled for existing backups. Warns about the first such file, because anyone who can
-    // write to the target could forge one.
-    private void OnKeyIdRead(BackupFileName name, long keyId)
-    {
-        if (keyId == 0 && DecryptionKeys.Current is not null && !_hasReadUnencryptedFile)
-            Reporter?.Warn($"{name} is not encrypted, so its authenticity cannot be verified with the encryption key.");
-        (LastFileEncryptionKeyId, _hasReadUnencryptedFile) = (keyId, _hasReadUnencryptedFile || keyId == 0);
     }
 
     private IReadOnlyList<string> ListOnce()

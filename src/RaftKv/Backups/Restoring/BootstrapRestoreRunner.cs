@@ -176,7 +176,9 @@ internal sealed class BootstrapRestoreRunner(
         StoreMemory memoryBudget = options.DivideMemoryBudget();
         // Every attempt builds this store again, and the log makes its content durable.
         using NonFlushingDirectory scratchDirectory = new(machine.StoreFile.Directory.OpenDirectory(ScratchFolder));
-        BuildScratchStore(reader, plan, scratchDirectory, memoryBudget.CacheBytes);
+        BuildScratchStore(
+            new(reader, plan, new MvccOptions { CacheBytes = memoryBudget.CacheBytes }, null) { AllowsPlainFiles = restoreOptions.AllowsPlainFiles },
+            scratchDirectory);
         // From here on the member's own cache fills, and this store is only scanned.
         using MvccStore store = MvccStore.OpenUnguarded(scratchDirectory, new MvccOptions { CacheBytes = ScanCacheBytes });
         // A resumed restore must send the same bytes, even if the format was raised meanwhile.
@@ -192,9 +194,9 @@ internal sealed class BootstrapRestoreRunner(
         LogStep($"has restored the backup; the cluster begins at revision {initialRevision}");
     }
 
-    private static void BuildScratchStore(BackupReader reader, RestorePlan plan, IStorageDirectory directory, long cacheBytes)
+    private static void BuildScratchStore(RestoredStoreBuilder builder, IStorageDirectory directory)
     {
-        using MvccStore store = new RestoredStoreBuilder(reader, plan, new MvccOptions { CacheBytes = cacheBytes }, null).Build(directory, false);
+        using MvccStore store = builder.Build(directory, keepsHistory: false);
         using (MvccWriteTransaction batch = store.BeginWrite())
         {
             RestoredStateCleaner.RemoveOldClusterState(batch);

@@ -1,4 +1,5 @@
 using RaftKv.Node;
+using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
@@ -18,15 +19,16 @@ internal sealed class ForcedClusterStore(IStorageDirectory directory, long cache
     /// <summary>Returns the options of a node whose revision is raised when a new cluster is forced, or when its start completes that.</summary>
     /// <param name="options">The store's options.</param>
     /// <param name="isStatedStore">Returns what the operator says that a group is, or null. By default, every group is said to be a store.</param>
-    /// <param name="raisesRevision">False keeps the revision and the history, as etcd does.</param>
+    /// <param name="raise">When to raise the revision, which drops the history.</param>
     /// <param name="acceptsDamage">Whether to force a store although some of its current data is damaged.</param>
     public static RaftNodeOptions CreateNodeOptions(
-        KeyValueStoreOptions options, Func<GroupId, bool?>? isStatedStore = null, bool raisesRevision = true, bool acceptsDamage = false)
+        KeyValueStoreOptions options, Func<GroupId, bool?>? isStatedStore = null, RevisionRaise raise = RevisionRaise.Always,
+        bool acceptsDamage = false)
     {
         RaftNodeOptions nodeOptions = options.ToNodeOptions();
         nodeOptions.StoreRecovery = new StoreGroupDetector(options, isStatedStore ?? (static _ => true))
         {
-            RaisesRevision = raisesRevision,
+            Raise = raise,
             AcceptsDamage = acceptsDamage,
         };
         return nodeOptions;

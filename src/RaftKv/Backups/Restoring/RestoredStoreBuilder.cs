@@ -1,4 +1,5 @@
 using RaftKv.Diagnostics;
+using RaftKv.Encryption;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
@@ -12,6 +13,14 @@ namespace RaftKv.Backups;
 /// <param name="reportProgress">Receives the number of files processed and the total number. May be null.</param>
 internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan, MvccOptions options, Action<long, long>? reportProgress)
 {
+    private const string AllowAdvice =
+        "set Restore:AllowsPlainFiles (raftkv snapshot restore: --allow-plain-files; raftkv serve: --restore-allow-plain-files)";
+
+    private bool _hasWarnedOfPlainFile;
+
+    /// <inheritdoc cref="RestoreOptions.AllowsPlainFiles"/>
+    public required bool AllowsPlainFiles { get; init; }
+
     /// <summary>Describes facts that the files lack and an erasure that the restore undoes, or is null.</summary>
     public string? Warning { get; private set; }
 
@@ -57,7 +66,7 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
     {
         try
         {
-            replayer.Apply(file, content);
+            replayer.Apply(file, RequireTrusted(file, content));
         }
         catch (Exception e) when (IsBadFileError(e))
         {
@@ -98,9 +107,26 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
         reportProgress?.Invoke(0, 1);
         using StoreImporter importer = new(directory);
         foreach (ReadOnlyMemory<byte> piece in WithProgress(
-            reader.ReadFile(fullBackup), sizeText => $"has read {sizeText} of the full backup {fullBackup}"))
+            RequireTrusted(fullBackup, reader.ReadFile(fullBackup)), sizeText => $"has read {sizeText} of the full backup {fullBackup}"))
             importer.Write(piece.Span);
         importer.FlushAndVerify().Complete();
+    }
+
+    // A plain file counts as unusable, so an encrypted full backup takes the place of a plain one if it leads to the same state.
+    private IEnumerable<ReadOnlyMemory<byte>> RequireTrusted(BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)
+    {
+        using IEnumerator<ReadOnlyMemory<byte>> pieces = content.GetEnumerator();
+        bool hasPiece = pieces.MoveNext();
+        if (reader.DecryptionKeys.Distrusts(reader.LastFileEncryptionKeyId))
+        {
+            if (!AllowsPlainFiles)
+                throw new InvalidDataException($"it {BackupKeyRing.DescribePlainFile(AllowAdvice)}");
+            if (!_hasWarnedOfPlainFile)
+                reader.Reporter?.Warn($"{file} is not encrypted, so its authenticity cannot be verified with the encryption key.");
+            _hasWarnedOfPlainFile = true;
+        }
+        for (; hasPiece; hasPiece = pieces.MoveNext())
+            yield return pieces.Current;
     }
 
     private IEnumerable<ReadOnlyMemory<byte>> WithProgress(IEnumerable<ReadOnlyMemory<byte>> content, Func<string, string> describe)

@@ -24,7 +24,7 @@ internal sealed class StoreGroupDetector(KeyValueStoreOptions options, Func<Grou
 {
     private const string StoreFilePrefix = "store.";
 
-    public bool RaisesRevision { get; init; }
+    public RevisionRaise Raise { get; init; }
 
     public bool AcceptsDamage { get; init; }
 

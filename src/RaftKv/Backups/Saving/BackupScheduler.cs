@@ -60,7 +60,6 @@ internal sealed class BackupScheduler : IDisposable
     public BackupScheduler(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
     {
         (_node, _machine, _reader, _settings, _lastObservedSuccess) = (node, machine, reader, settings, (null, settings.MonotonicTimestamp));
-        settings.WarnIfInsideDataDirectory();
         _jobRunner = new BlockingJobRunner(node.Time);
         _keyMismatchMonitor = new BackupKeyMismatchMonitor(node, settings, _jobRunner, RefreshState);
         _missingFolderPolicy = new MissingBackupFolderPolicy(settings, node.Time);

@@ -32,20 +32,6 @@ internal sealed class BackupSettings(KeyValueStoreOptions storeOptions, BackupOp
     /// <summary>A reading of the monotonic clock.</summary>
     public long MonotonicTimestamp => storeOptions.TimeProvider.GetTimestamp();
 
-    /// <summary>
-    /// Warns if the backup folder is inside the data directory. This is not an error: earlier releases accepted it, and such a backup still protects
-    /// against accidentally deleted keys.
-    /// </summary>
-    public void WarnIfInsideDataDirectory()
-    {
-        if (BucketUrlResolver.PathOrNull(options.Folder) is { } folder && options.Target is null
-            && !string.IsNullOrWhiteSpace(storeOptions.DataDirectory)
-            && LocalPathValidator.IsInside(folder, storeOptions.DataDirectory))
-        {
-            BackupLog.InsideDataDirectory(Logger, folder, storeOptions.DataDirectory);
-        }
-    }
-
     public TimeSpan ElapsedBetween(long startTimestamp, long endTimestamp) =>
         endTimestamp > startTimestamp ? storeOptions.TimeProvider.GetElapsedTime(startTimestamp, endTimestamp) : TimeSpan.Zero;
 }
