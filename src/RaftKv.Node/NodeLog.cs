@@ -175,6 +175,10 @@ internal static partial class NodeLog
         "Node {Node}, group {Group} gives up leadership: its disk has completed no write for an election timeout, and a quorum has faster disks")]
     public static partial void DiskStuck(ILogger logger, NodeId node, GroupId group);
 
+    [LoggerMessage(58, LogLevel.Warning,
+        "Node {Node}, group {Group} gives up leadership: its links hold up the commits, and a quorum has faster links. Check this node's network")]
+    public static partial void LinksSlow(ILogger logger, NodeId node, GroupId group);
+
     [LoggerMessage(57, LogLevel.Error, "Node {Node}, group {Group} has found damage in its state: {Damage}. {Consequence}")]
     public static partial void DamageReported(ILogger logger, NodeId node, GroupId group, string damage, string consequence);
 

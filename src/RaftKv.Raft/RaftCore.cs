@@ -357,6 +357,18 @@ public sealed class RaftCore
     });
 
     /// <summary>
+    /// Reports that this leader's links hold up its commits, and which links between other members do much better. If those connect a quorum, the
+    /// leader hands over to one of its members that has every committed entry. The report is valid for five election timeouts.
+    /// </summary>
+    /// <remarks>The handover waits for no entries. Let its <see cref="TimeoutNow"/> pass the messages that are queued for the successor.</remarks>
+    /// <param name="links">The faster links, each in one direction. The core keeps the set, so do not change it.</param>
+    public void ReportFasterLinks(IReadOnlySet<(NodeId From, NodeId To)> links)
+    {
+        ArgumentNullException.ThrowIfNull(links);
+        _runner.ReportEvent(links, static (protocol, fasterLinks) => (protocol.Role as LeaderRole)?.OnFasterLinks(fasterLinks));
+    }
+
+    /// <summary>
     /// Ends the leader lease, so that reads are confirmed by a quorum until the lease is renewed. While a peer runs without
     /// <see cref="RaftOptions.LeaseReads"/>, call this after each message, because that peer may vote for another leader during the lease.
     /// </summary>

@@ -56,7 +56,8 @@ public sealed class MutantTests
     }
 
     private static Func<string?>? Draw(Mutant mutant, ulong seed) =>
-        mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? () => RunSchedule(mutant, seed)
+        mutant.Name.StartsWith("SlowLeader", StringComparison.Ordinal) ? () => SlowLeaderStory.Run(seed)
+        : mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? () => RunSchedule(mutant, seed)
         : mutant.Project == "RaftKv.Etcd" ? () => RunDeadlines(seed)
         : mutant.Name.StartsWith("OnlyCopy", StringComparison.Ordinal) ? () => DamagedHistoryStory.Run(seed, Node.MemberKind.Learner)
         : mutant.Name.StartsWith("Attestation", StringComparison.Ordinal) ? () => ExpensiveHistoryStory.Run(seed)

@@ -49,7 +49,7 @@ internal static class NarrowingLinks
                 await Task.Delay(wait);
             foreach (KeyValueStore store in number != NarrowingSecond * PutsPerSecond ? [] : narrowsAll ? stores : stores[^1..])
                 links.Narrow(relayIndex: cluster.Stores.IndexOf(store), PutsPerSecond * ValueBytes / 4);
-            puts.Add(PutAsync(stores[narrowsAll ? number % stores.Length : 0], number));
+            puts.Add(PutAsync(stores[narrowsAll ? number % stores.Length : 0], number, RandomNumberGenerator.GetBytes(ValueBytes)));
         }
         WriteOutcome[] outcomes = await Task.WhenAll(puts);
         return new Run(
@@ -58,14 +58,14 @@ internal static class NarrowingLinks
             outcomes.Count(static outcome => outcome == WriteOutcome.Unknown));
     }
 
-    private static Task<LockHandle[]> AcquireOnEachAsync(KeyValueStore[] stores, int seconds) => Task.WhenAll(stores.Select((store, index) =>
+    public static Task<LockHandle[]> AcquireOnEachAsync(KeyValueStore[] stores, int seconds) => Task.WhenAll(stores.Select((store, index) =>
         store.Locks.AcquireAsync($"lock{seconds}-{index}", new LockOptions { TimeToLive = TimeSpan.FromSeconds(seconds) }).AsTask()));
 
-    private static async Task<WriteOutcome> PutAsync(KeyValueStore store, int number)
+    public static async Task<WriteOutcome> PutAsync(KeyValueStore store, int number, byte[] value)
     {
         try
         {
-            await store.PutAsync($"{number}", RandomNumberGenerator.GetBytes(ValueBytes));
+            await store.PutAsync($"{number}", value);
             return WriteOutcome.Applied;
         }
         catch (RaftKvException failure)

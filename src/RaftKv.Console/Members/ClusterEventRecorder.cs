@@ -77,6 +77,7 @@ internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider tim
             LeaderChangeReason.LeaderSilent => $"{previousLeaderText} stopped sending heartbeats",
             LeaderChangeReason.QuorumLost => "the quorum was lost",
             LeaderChangeReason.DiskStuck => $"the disk of {previousLeaderText} stalled",
+            LeaderChangeReason.LinksSlow => $"the links of {previousLeaderText} were slow",
             LeaderChangeReason.HandedOver => $"{previousLeaderText} transferred leadership, or other members lost contact with it",
             LeaderChangeReason.MemberStopped => "this member has stopped",
             _ => null,

@@ -23,4 +23,7 @@ public enum LeaderChangeReason : byte
 
     /// <summary>This member has stopped. No change follows.</summary>
     MemberStopped,
+
+    /// <summary>This member was the leader, its links held up the commits, and a quorum had faster links.</summary>
+    LinksSlow,
 }

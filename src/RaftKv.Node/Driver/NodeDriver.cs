@@ -276,6 +276,10 @@ public sealed class NodeDriver
             case PeerGoneInput peerGoneInput:
                 _core.ReportGone(peerGoneInput.Peer);
                 break;
+            case FasterLinksInput trial:
+                if (Role == Role.Leader && _context.Options.Connections.Links!.HoldsUp(_components.Membership.Configuration))
+                    _core.ReportFasterLinks(trial.Links);
+                break;
             case BootstrapInput bootstrap:
                 if (_core.Bootstrap(bootstrap.InitialConfiguration))
                     CampaignIfSoleVoter(_core.Status);
@@ -369,6 +373,8 @@ public sealed class NodeDriver
         _components.Membership.FormatTracker.Tick(_core, _context.Transport);
         _components.Membership.DuplicateBootstrapGuard.Tick();
         _core.Tick();
+        if (Role == Role.Leader && !_state.IsQuiesced && _state.CurrentTick % Math.Max(1, _context.Options.ElectionTicks / 2) == 0)
+            _context.Options.Connections.Links?.Watch(_components.Membership.Configuration);
         _components.StartupElection.Tick();
         _readiness.Tick();
         _components.Requests.ScheduleRetry();

@@ -28,6 +28,8 @@ internal sealed class RaftEventDispatcher(DriverContext context, DriverComponent
                 break;
             case RoleChanged change:
                 context.State.Role = change.Current;
+                if (change.Current == Role.Leader)
+                    context.Options.Connections.Links?.OnElected(components.Membership.Configuration);
                 break;
             case QuiesceChanged change:
                 context.State.IsQuiesced = change.IsQuiesced;

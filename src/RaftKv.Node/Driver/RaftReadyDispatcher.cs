@@ -23,8 +23,11 @@ internal sealed class RaftReadyDispatcher(
         // The leader sends appends in parallel with its own write (thesis 10.2.1). Votes and acknowledgements wait for the write.
         foreach (Message message in ready.SendNow.Span)
         {
-            if (splitBrain?.MayExchangeWith(message.To) != false)
-                context.Transport.Send(message);
+            if (splitBrain?.MayExchangeWith(message.To) == false)
+                continue;
+            if (message is TimeoutNow timeoutNow)
+                context.Options.Connections.Links?.SendUrgentCopy(timeoutNow);
+            context.Transport.Send(message);
         }
         bool isSentToLog = ready.Persist is not null || ready.SendAfterPersist.Length > 0;
         if (isSentToLog)

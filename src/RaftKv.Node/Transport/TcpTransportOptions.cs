@@ -42,6 +42,9 @@ public sealed class TcpTransportOptions
     /// <value>Default null: none is opened or accepted.</value>
     internal IUrgentReceiver? UrgentReceiver { get; init; }
 
+    /// <summary>Called with the size of each part of a snapshot that was sent or received.</summary>
+    internal Action<long>? OnSnapshotBytes { get; init; }
+
     /// <summary>The node's shortest election timeout.</summary>
     internal TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(1);
 

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Limits;
+using RaftKv.Node.Links;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Node.Telemetry;
@@ -69,7 +70,9 @@ internal sealed class HostRuntime : IHostMetricsSource
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
         Peers = new PeerRegistry(options.NodeId, options.Members);
         _conflictReporter = new ClusterConflictReporter(options.NodeId, options.ClusterId, logger, _clock, () => GetDataAgeAndRevision(createdAt));
-        IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflictReporter)
+        long processInstanceId = Scheduler.NextRandom() | 1;
+        Links = new LinkMonitor(this, processInstanceId);
+        IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, processInstanceId, _conflictReporter)
         {
             IsLeader = () => FindGroup(default)?.Status is { StopReason: null, Raft.Role: Role.Leader },
             PeerOrigins = PeerOrigins,
@@ -134,6 +137,8 @@ internal sealed class HostRuntime : IHostMetricsSource
     public IHostTransport Transport { get; }
 
     public PeerRegistry Peers { get; }
+
+    public LinkMonitor Links { get; }
 
     public ClusterIdentityTracker IdentityTracker { get; }
 
@@ -331,6 +336,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         Loop.PostTick();
         Transport.Tick();
         Peers.Tick();
+        Links.Tick();
         Discovery?.Tick();
         LogCompactor?.QueueCompactionIfLogChanged();
         StateMachineReadThreads.AddThreadIfBlocked();
@@ -376,7 +382,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     private IHostTransport OpenTransport(RaftNodeOptions options, Socket? listener, List<Socket> additionalListeners)
     {
         Action<NodeId, EndPoint> onNonPeerConnected = Discovery is { } discovery ? discovery.OnNonPeerConnected : Peers.OnNonPeerConnected;
-        TransportToLoopAdapter receiver = new(Loop, onNonPeerConnected, Metrics, FindGroup)
+        TransportToLoopAdapter receiver = new(Loop, onNonPeerConnected, Metrics, Links, FindGroup)
         {
             Formats = options.SupportedLogFormats,
             OnPeerUnreachable = Peers.OnPeerUnreachable,
@@ -430,6 +436,7 @@ internal sealed class HostRuntime : IHostMetricsSource
             Formats = options.SupportedLogFormats,
             UsesLeaseReads = options.LeaseReads,
             UrgentReceiver = receiver,
+            OnSnapshotBytes = Links.CountBytes,
             ElectionTimeout = options.TickInterval * options.ElectionTicks,
             Listener = listener!,
             ConnectionProvider = options.Connections,

@@ -172,6 +172,7 @@ internal sealed class NodeDriverFactory(
     {
         IsStandalone = host.Transport.IsStandalone,
         SharesHost = SharesHost,
+        Links = host.Links,
         WasForgotten = SharesHost && WalGroupIdMapper.IsForgotten(host.Log, id),
         TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
         IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,

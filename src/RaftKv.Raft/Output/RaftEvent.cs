@@ -51,6 +51,12 @@ public sealed class TransferAborted : RaftEvent
 /// <summary>The leader's disk has completed no pending write for an election timeout, so the leader transfers leadership and steps down.</summary>
 public sealed class DiskStuck : RaftEvent;
 
+/// <summary>
+/// A quorum has faster links than the leader (<see cref="RaftCore.ReportFasterLinks"/>), so the leader begins to transfer leadership. If that fails,
+/// <see cref="TransferAborted"/> follows.
+/// </summary>
+public sealed class LinksSlow : RaftEvent;
+
 /// <summary>A member was found to have lost its disk. Its votes and acknowledgements are ignored until it is readmitted.</summary>
 public sealed class AmnesiaFound : RaftEvent
 {

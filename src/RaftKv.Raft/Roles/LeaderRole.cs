@@ -8,13 +8,11 @@ namespace RaftKv.Raft.Roles;
 /// <summary>The leader, which appends, replicates and commits entries, and confirms reads.</summary>
 internal sealed class LeaderRole : RaftRoleBase
 {
-    // How much faster a successor's disk must be. Equal disks can differ by a factor of two, because a write may wait for the previous flush.
-    private const int SuccessorDiskSpeedupMin = 3;
-
     private readonly LogReplicator _replicator;
     private readonly ReadIndexCoordinator _readCoordinator;
     private readonly LeaderMembershipManager _membership;
     private readonly LeadershipTransfer _leadershipTransfer;
+    private readonly SlowLeaderPolicy _slowLeaderPolicy;
     private readonly ProposalDeduplicator _deduplicator;
     private int _ticksSinceHeartbeat;
     private int _ticksSinceQuorumCheck;
@@ -26,6 +24,7 @@ internal sealed class LeaderRole : RaftRoleBase
         _replicator = new LogReplicator(protocol);
         _membership = new LeaderMembershipManager(protocol, _replicator);
         _leadershipTransfer = new LeadershipTransfer(protocol, _replicator);
+        _slowLeaderPolicy = new SlowLeaderPolicy(protocol, _replicator);
         _readCoordinator = new ReadIndexCoordinator(protocol, _replicator, _leadershipTransfer);
     }
 
@@ -38,6 +37,13 @@ internal sealed class LeaderRole : RaftRoleBase
     public bool MayServeLeaseReads => _readCoordinator.MayServeLeaseReads;
 
     public void RevokeLease() => _readCoordinator.RevokeLease();
+
+    /// <inheritdoc cref="RaftCore.ReportFasterLinks"/>
+    public void OnFasterLinks(IReadOnlySet<(NodeId From, NodeId To)> links)
+    {
+        Protocol.Quiescence.RecordActivity();
+        _slowLeaderPolicy.OnFasterLinks(links);
+    }
 
     public override void Enter()
     {
@@ -79,15 +85,9 @@ internal sealed class LeaderRole : RaftRoleBase
     public override void Tick()
     {
         _replicator.Tick();
-        // Hand over only if a new leader can commit without this disk, and much faster. Traces: disk_stuck, all_disks_slow.
-        int latencyTicksMax = Protocol.DiskLatency.TicksWithoutWriteProgress / SuccessorDiskSpeedupMin;
-        if (Protocol.IsDiskStuck && _replicator.HasQuorumRespondingWithin(latencyTicksMax)
-            && _leadershipTransfer.FindBestTarget(latencyTicksMax) is { } successor)
-        {
-            Protocol.Outbox.Add(new DiskStuck { Term = Protocol.Term });
-            StepDown(successor);
+        HandOverIfBehind();
+        if (Protocol.Role != this)
             return;
-        }
         if (++_ticksSinceQuorumCheck >= Protocol.Options.ElectionTicks)
         {
             _ticksSinceQuorumCheck = 0;
@@ -117,9 +117,9 @@ internal sealed class LeaderRole : RaftRoleBase
         if (!_leadershipTransfer.IsInProgress)
             _membership.StartAutomaticChangeIfDue();
         _replicator.SendPendingAppends();
-        _leadershipTransfer.SendTimeoutNowIfCaughtUp();
+        _leadershipTransfer.SendTimeoutNowIfDue();
         if (_membership.IsLeaderRemoved)
-            StepDown(_leadershipTransfer.FindBestTarget(latencyTicksMax: null));
+            StepDown(_leadershipTransfer.FindBestTarget());
     }
 
     public override ProposeResult Propose(ReadOnlySpan<Proposal> proposals)
@@ -215,12 +215,23 @@ internal sealed class LeaderRole : RaftRoleBase
         Protocol.Quiescence.Quiesce();
     }
 
+    private void HandOverIfBehind()
+    {
+        if ((_leadershipTransfer.SkipsBacklog && !Protocol.IsDiskStuck) || _slowLeaderPolicy.FindSuccessor() is not { } successor)
+            return;
+        Protocol.Outbox.Add(Protocol.IsDiskStuck ? new DiskStuck { Term = Protocol.Term } : new LinksSlow { Term = Protocol.Term });
+        _leadershipTransfer.StartWithoutBacklog(successor);
+        // If the successor does not campaign, the others time out. Behind a backlog they would not, so a leader with slow links stays until then.
+        if (Protocol.IsDiskStuck)
+            StepDown(successor);
+    }
+
     // Steps down. A successor that has the whole log is told to campaign, which saves an election timeout (thesis 3.10).
     private void StepDown(NodeId? successor)
     {
         if (successor is { } target)
             _leadershipTransfer.Start(target);
-        _leadershipTransfer.SendTimeoutNowIfCaughtUp();
+        _leadershipTransfer.SendTimeoutNowIfDue();
         Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
     }
 
@@ -231,6 +242,9 @@ internal sealed class LeaderRole : RaftRoleBase
         peer.IsActiveSinceQuorumCheck = true;
         if (_replicator.OnAcknowledged(peer, response.Match) && response.Match > Protocol.CommitIndex)
             Protocol.CommitTo(_replicator.ComputeCommitIndex());
+        // A successor may be level with a witness only until the next entry, which can arrive before the next tick.
+        if (Protocol.Configuration.Witnesses.Length > 0)
+            HandOverIfBehind();
         return ReceiveStatus.Accepted;
     }
 

@@ -15,6 +15,9 @@ internal sealed class LeadershipTransfer(Protocol protocol, LogReplicator replic
 
     public bool IsInProgress => _target != NodeId.None;
 
+    /// <summary>Whether a transfer is in progress that does not wait for its target to catch up.</summary>
+    public bool SkipsBacklog { get; private set; }
+
     /// <summary>
     /// Whether this leader has ever told a member to campaign. That election does not wait for an election timeout, so the lease is unsafe for the
     /// rest of the term (thesis 6.4.1).
@@ -34,27 +37,33 @@ internal sealed class LeadershipTransfer(Protocol protocol, LogReplicator replic
             protocol.DiskLatency.CompletedWriteLatencyTicks, replicator.FindPeer(target)?.AckLatency.CompletedWriteLatencyTicks ?? 0);
         (_target, _ticksUntilAbort, _isTimeoutNowSent) =
             (target, protocol.Options.ElectionTicks + protocol.ExtraTimeoutTicksForFlushes(flushTicks), false);
+        SkipsBacklog = false;
         return TransferStatus.Started;
+    }
+
+    /// <summary>Starts a transfer to a member that can win without this leader's vote. The entries that it lacks are overwritten.</summary>
+    public void StartWithoutBacklog(NodeId target)
+    {
+        Start(target);
+        SkipsBacklog = true;
     }
 
     public TransferCancelStatus Cancel()
     {
         if (!IsInProgress)
             return TransferCancelStatus.NotUnderWay;
+        bool mayStillHappen = _isTimeoutNowSent || SkipsBacklog;
         Abort();
-        return _isTimeoutNowSent ? TransferCancelStatus.MayStillHappen : TransferCancelStatus.Cancelled;
+        return mayStillHappen ? TransferCancelStatus.MayStillHappen : TransferCancelStatus.Cancelled;
     }
 
-    /// <summary>
-    /// Returns the responsive peer with the most up-to-date log, among those that may lead and are fast enough. Returns null if there is none.
-    /// </summary>
-    public NodeId? FindBestTarget(int? latencyTicksMax)
+    /// <summary>Returns the responsive peer with the most up-to-date log, among those that may lead. Returns null if there is none.</summary>
+    public NodeId? FindBestTarget()
     {
         PeerProgress? bestPeer = null;
         foreach (PeerProgress peer in replicator.Peers)
         {
-            bool isEligible = latencyTicksMax is { } ticks ? LogReplicator.RespondsWithin(peer, ticks) : peer.IsActiveSinceQuorumCheck;
-            if (MayLead(peer.Id) && isEligible && (bestPeer is null || peer.MatchIndex > bestPeer.MatchIndex))
+            if (MayLead(peer.Id) && peer.IsActiveSinceQuorumCheck && (bestPeer is null || peer.MatchIndex > bestPeer.MatchIndex))
                 bestPeer = peer;
         }
         return bestPeer?.Id;
@@ -64,6 +73,8 @@ internal sealed class LeadershipTransfer(Protocol protocol, LogReplicator replic
     {
         if (IsInProgress && --_ticksUntilAbort <= 0)
             Abort();
+        // The message is repeated, because a congested link may drop it.
+        _isTimeoutNowSent &= !SkipsBacklog;
     }
 
     public void OnConfigurationChanged()
@@ -72,11 +83,13 @@ internal sealed class LeadershipTransfer(Protocol protocol, LogReplicator replic
             Abort();
     }
 
-    public void SendTimeoutNowIfCaughtUp()
+    public void SendTimeoutNowIfDue()
     {
         if (!IsInProgress || _isTimeoutNowSent || replicator.FindPeer(_target) is not { } peer)
             return;
-        if (peer.MatchIndex != protocol.Log.LastIndex)
+        if (SkipsBacklog)
+            protocol.AbstainFromElections();
+        else if (peer.MatchIndex != protocol.Log.LastIndex)
             return;
         _isTimeoutNowSent = true;
         HasEverSentTimeoutNow = true;
@@ -91,6 +104,6 @@ internal sealed class LeadershipTransfer(Protocol protocol, LogReplicator replic
     private void Abort()
     {
         protocol.Outbox.Add(new TransferAborted { Term = protocol.Term, Target = _target });
-        _target = NodeId.None;
+        (_target, SkipsBacklog) = (NodeId.None, false);
     }
 }

@@ -100,17 +100,6 @@ internal sealed class LogReplicator
         return JointQuorum.VoteResult(_protocol.Configuration, ballots) == VoteResult.Won;
     }
 
-    /// <summary>Whether the responsive peers that acknowledge entries within the given number of ticks form a quorum without the leader.</summary>
-    /// <remarks>A peer that is being probed or needs a snapshot does not count. It is sent no entries, so its disk would look fast.</remarks>
-    public bool HasQuorumRespondingWithin(int ticks)
-    {
-        Ballot[] ballots = [.. _peers.Select(peer => new Ballot(peer.Id, peer.State == PeerState.Replicate && RespondsWithin(peer, ticks)))];
-        return JointQuorum.VoteResult(_protocol.Configuration, ballots) == VoteResult.Won;
-    }
-
-    /// <summary>Whether a peer is responsive, and acknowledges entries within the given number of ticks.</summary>
-    public static bool RespondsWithin(PeerProgress peer, int ticks) => peer.IsRecentlyActive && peer.AckLatency.EstimatedTicks <= ticks;
-
     public void Tick()
     {
         // A peer whose disk is no slower than the leader's does not count as down.

@@ -9,6 +9,9 @@ namespace RaftKv.Raft.Roles;
 /// <summary>The state that all roles share: term, vote, log, configuration and commit index. It also performs role transitions.</summary>
 internal sealed class Protocol
 {
+    // Long enough for another voter to time out and win, if the chosen successor has lost.
+    private const int AbstentionElectionTimeouts = 3;
+
     private readonly SplittableRandom _random;
     private readonly HardStateTracker _hardState;
     private readonly Term _restoredTerm;
@@ -18,6 +21,7 @@ internal sealed class Protocol
     private long _readSequence;
     private long _lastLeaderContactTick;
     private long _laggingCandidateRefusalTick = long.MinValue / 2;
+    private long _abstainsUntilTick;
     private WriteLatencyEstimator _diskLatency;
 
     // Whether there was room for new entries at any time since the last tick.
@@ -148,7 +152,10 @@ internal sealed class Protocol
     public bool MayCampaign =>
         (Configuration.IsVoter(Self) || Configurations.ConfigurationAt(CommitIndex).IsVoter(Self) || RecentlyRefusedLaggingCandidate)
         && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsAwaitingAdmission && Log.LastIndex >= CandidateLastIndexMin
-        && !MayBeListedForOtherDisk && MayLead;
+        && !MayBeListedForOtherDisk && MayLead && !IsAbstaining;
+
+    /// <summary>Whether this member has just handed over as a slow leader. See <see cref="AbstainFromElections"/>.</summary>
+    public bool IsAbstaining => CurrentTick < _abstainsUntilTick;
 
     /// <inheritdoc cref="RaftOptions.MayLead"/>
     public bool MayLead => Options.MayLead?.Invoke() != false;
@@ -186,9 +193,12 @@ internal sealed class Protocol
 
     public void OnLeaderContact()
     {
-        _lastLeaderContactTick = CurrentTick;
+        (_lastLeaderContactTick, _abstainsUntilTick) = (CurrentTick, 0);
         EarlyElection.EndEarlyElection();
     }
+
+    /// <summary>Keeps a leader that hands over from campaigning until a successor leads, for a while. Its longer log would win again.</summary>
+    public void AbstainFromElections() => _abstainsUntilTick = CurrentTick + (AbstentionElectionTimeouts * Options.ElectionTicks);
 
     /// <summary>Records that a candidate counted on this member as a voter, but was refused because its log is behind.</summary>
     public void OnRefusedLaggingCandidate() => _laggingCandidateRefusalTick = CurrentTick;

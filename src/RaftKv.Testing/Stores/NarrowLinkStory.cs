@@ -45,8 +45,7 @@ internal sealed class NarrowLinkStory
         // Like TCP, the connections keep the order and drop nothing.
         _cluster.Network.Faults = new() { DelayMicrosMin = 200, DelayMicrosMax = 200 };
         _cluster.Network.BandwidthLimiter.QueueMicrosMax = long.MaxValue;
-        Dictionary<SimulatedNode, KeyValueStore> stores = _cluster.Nodes.ToDictionary(static node => node, static node => KeyValueStore.Over(
-            node.Requests!, (KeyValueStateMachine)node.Machine!, new() { TimeProvider = node.Requests!.Time }));
+        Dictionary<SimulatedNode, KeyValueStore> stores = _cluster.Nodes.ToDictionary(static node => node, static node => node.OpenStore());
         _cluster.RunUntil(() => _cluster.Nodes.All(node => node.Requests!.Status.ActiveFormat == newest));
         _nodes = [.. _cluster.Nodes.OrderBy(node => node != _cluster.Leader)];
         _stores = [.. _nodes.Select(node => stores[node])];
@@ -85,11 +84,7 @@ internal sealed class NarrowLinkStory
         }
     }
 
-    private static void Require(bool condition, string violation)
-    {
-        if (!condition)
-            throw new SimulationException(violation);
-    }
+    private static void Require(bool condition, string violation) => SimulationException.ThrowUnless(condition, violation);
 
     private void NarrowOneFollower()
     {
@@ -189,10 +184,5 @@ internal sealed class NarrowLinkStory
         }
     }
 
-    private T Await<T>(ValueTask<T> call)
-    {
-        Task<T> task = call.AsTaskInPlace();
-        _cluster.RunUntil(() => task.IsCompleted);
-        return task.GetAwaiter().GetResult();
-    }
+    private T Await<T>(ValueTask<T> call) => _cluster.Await(call);
 }

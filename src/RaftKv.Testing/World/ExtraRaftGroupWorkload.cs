@@ -60,6 +60,9 @@ internal sealed class ExtraRaftGroupWorkload
 
     public GroupId Id => _runtime.Id;
 
+    /// <summary>Whether this member leads the group, and the group has other members.</summary>
+    public bool LeadsOthers => !_profile.IsSingleMember && _runtime.Driver.Role == Role.Leader;
+
     /// <summary>When the client began the write that it is still waiting for or retrying, or null.</summary>
     public long? PendingWriteStartMicros { get; private set; }
 

@@ -30,6 +30,9 @@ public sealed class NodeConditions
     /// <summary>The extra time that every flush of the log takes, in microseconds.</summary>
     internal long FlushDelayMicros { get; set; }
 
+    /// <summary>The extra time that each job of the apply thread takes, in microseconds.</summary>
+    internal long ApplyDelayMicros { get; set; }
+
     /// <summary>The bandwidth of the log's disk, or null if it has no limit.</summary>
     internal long? LogBytesPerSecond { get; set; }
 }

@@ -390,6 +390,8 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
     void ISimulatedNetworkMember.ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) =>
         _process?.ReceiveDatagram(from, group, datagram);
 
+    void ISimulatedNetworkMember.CountBytes(int bytes) => _process?.Runtime.Links.CountBytes(bytes);
+
     void ISimulatedNetworkMember.OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> onOpened, Action onFailed) =>
         _process!.OpenSnapshot(group, atLeast, onOpened, onFailed);
 

@@ -62,7 +62,8 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
             _ => node.Conditions.DiskMicrosMax / 4,
         };
         Action runJob = kind == ExecutorKind.Log ? () => RunUnlessDiskHangs(job) : job;
-        cluster.Events.ScheduleAfter(1 + Random.Next(Math.Max(1, delayMicrosMax)), () => process.RunOrDefer(runJob));
+        long delayMicrosMin = 1 + (kind == ExecutorKind.Apply ? node.Conditions.ApplyDelayMicros : 0);
+        cluster.Events.ScheduleAfter(delayMicrosMin + Random.Next(Math.Max(1, delayMicrosMax)), () => process.RunOrDefer(runJob));
     }
 
     private long FlushMicros(long bytes) =>

@@ -215,7 +215,11 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
     {
         TestMember target = members.First(member => member.Id == order.To);
         bool isExempt = target.Disk.HardState.Term > order.Term || !leader.Configuration.Admits(target.Id, incarnation(target.Id));
-        Require(isExempt || target.Disk.Holds(leader.Log.LastPosition), "who is told to campaign holds the whole log");
+        // A leader that falls behind hands over without its backlog, and abstains meanwhile.
+        if (leader.IsAbstaining)
+            Require(isExempt || target.Disk.Last >= leader.CommitIndex, "who takes over from a slow leader holds every committed entry");
+        else
+            Require(isExempt || target.Disk.Holds(leader.Log.LastPosition), "who is told to campaign holds the whole log");
     }
 
     private static void RequireOneChange(RaftCore leader)

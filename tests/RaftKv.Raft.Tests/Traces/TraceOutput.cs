@@ -33,7 +33,7 @@ internal sealed class TraceOutput(bool isOff)
             return;
         foreach (RaftEvent @event in ready.Events.Span)
         {
-            bool isMajor = @event is RoleChanged or CoreFaulted or ConfigurationChanged or DiskStuck or AmnesiaFound;
+            bool isMajor = @event is RoleChanged or CoreFaulted or ConfigurationChanged or DiskStuck or LinksSlow or AmnesiaFound;
             if (!IsQuiet || isMajor)
                 Print(TracePrinter.Event(id, @event));
         }

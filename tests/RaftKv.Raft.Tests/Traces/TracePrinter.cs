@@ -34,6 +34,7 @@ internal static class TracePrinter
         LeaderChanged e => e.Leader == NodeId.None ? $"{node} knows no leader" : $"{node} follows {e.Leader}",
         ConfigurationChanged e => $"{node} configuration at {e.Index}: {e.Configuration}",
         DiskStuck => $"{node} finds its disk stuck",
+        LinksSlow => $"{node} finds its links slow",
         AmnesiaFound e => $"{node} finds that {e.Node} lost its disk",
         TransferAborted e => $"{node} gives up handing over to {e.Target}",
         QuiesceChanged e => $"{node} {(e.IsQuiesced ? "comes to rest" : "wakes")}",

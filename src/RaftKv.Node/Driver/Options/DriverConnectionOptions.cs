@@ -1,3 +1,4 @@
+using RaftKv.Node.Links;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -11,6 +12,9 @@ internal sealed class DriverConnectionOptions
 
     /// <summary>Whether other groups share the member's directory and connections, so that advice must not harm them.</summary>
     public bool SharesHost { get; init; }
+
+    /// <summary>Measures the host's links. Null for a driver without a host.</summary>
+    public LinkMonitor? Links { get; init; }
 
     /// <summary>Whether the host had forgotten the group when the driver was created. Only a leader can then make it a member again.</summary>
     public bool WasForgotten { get; init; }

@@ -74,14 +74,18 @@ public interface ITransportReceiver
         // Without it, failover takes an election timeout.
     }
 
-    /// <summary>Bytes were sent to a peer. Used for metrics.</summary>
+    /// <summary>Bytes were sent to a peer.</summary>
+    /// <remarks>
+    /// Report all traffic here and in <see cref="Received"/>, including snapshots. The counts feed the metrics, and tell a narrow link from overload.
+    /// Without them, a leader with slow links does not hand over.
+    /// </remarks>
     /// <param name="peer">The peer.</param>
     /// <param name="bytes">The size including framing; at least 1.</param>
     void Sent(NodeId peer, int bytes)
     {
     }
 
-    /// <summary>Complete frames were received from a peer. Used for metrics.</summary>
+    /// <summary>Complete frames were received from a peer. See <see cref="Sent"/>.</summary>
     /// <param name="peer">The peer.</param>
     /// <param name="bytes">The size including framing; at least 1.</param>
     void Received(NodeId peer, long bytes)

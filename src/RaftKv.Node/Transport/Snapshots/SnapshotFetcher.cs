@@ -182,6 +182,7 @@ internal sealed class SnapshotFetcher(
                 return null;
             case FrameKind.SnapshotChunk when _hasReceivedHeader
                 && SnapshotChunkCodec.DecodeIfOffsetMatches(body, _receivedPrefix.Bytes) is { } chunk:
+                options.OnSnapshotBytes?.Invoke(chunk.Length);
                 WriteChunkToSink(chunk);
                 return null;
             case FrameKind.SnapshotEnd when _hasReceivedHeader && SnapshotTransferTrailer.Decode(body.ToArray()) is { } trailer:

@@ -104,6 +104,7 @@ internal sealed class SnapshotServer : IDisposable
                 break;
             if (_rateLimiter.ReserveAndGetDelay(chunkLength) is var throttleDelay && throttleDelay > TimeSpan.Zero)
                 InterruptibleDelay.Wait(throttleDelay, _options.Clock, stopping);
+            _options.OnSnapshotBytes?.Invoke(chunkLength);
             Span<byte> chunkFrame = frame.AsSpan(0, SnapshotChunkCodec.HeaderAndOffsetBytes + chunkLength);
             SnapshotChunkCodec.WriteHeaderAndOffset(chunkFrame, offset, connection.Format);
             for (int frameOffset = 0; frameOffset < chunkFrame.Length; frameOffset += BytesPerStallTimeoutMin)

@@ -1,5 +1,6 @@
 using System.Net;
 using RaftKv.Node.Driver;
+using RaftKv.Node.Links;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -9,7 +10,7 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Posts what the transport receives to the loop.</summary>
 internal sealed class TransportToLoopAdapter(
-    NodeEventLoop loop, Action<NodeId, EndPoint> onNonPeerConnected, NodeMetrics metrics, Func<GroupId, IHostedGroup?> findGroup)
+    NodeEventLoop loop, Action<NodeId, EndPoint> onNonPeerConnected, NodeMetrics metrics, LinkMonitor links, Func<GroupId, IHostedGroup?> findGroup)
     : ITransportReceiver, IUrgentReceiver
 {
     public LogFormatRange? Formats { get; init; }
@@ -34,7 +35,9 @@ internal sealed class TransportToLoopAdapter(
 
     public void DatagramHeard(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram)
     {
-        if (ReportHeardInput.GroupOfChannel(group) is { } reportGroup)
+        if (LinkDatagram.IsLinkDatagram(group, datagram.Span))
+            links.Receive(from, datagram.Span);
+        else if (ReportHeardInput.GroupOfChannel(group) is { } reportGroup)
             loop.Post(reportGroup, new ReportHeardInput(from, datagram));
         else
             findGroup(group)?.DatagramReceived?.Invoke(from, datagram);
@@ -44,9 +47,17 @@ internal sealed class TransportToLoopAdapter(
 
     public void ConnectionRefused() => metrics.RecordRefusedConnection();
 
-    public void Sent(NodeId peer, int bytes) => metrics.RecordBytesSent(peer, bytes);
+    public void Sent(NodeId peer, int bytes)
+    {
+        links.CountBytes(bytes);
+        metrics.RecordBytesSent(peer, bytes);
+    }
 
-    public void Received(NodeId peer, long bytes) => metrics.RecordBytesReceived(peer, bytes);
+    public void Received(NodeId peer, long bytes)
+    {
+        links.CountBytes(bytes);
+        metrics.RecordBytesReceived(peer, bytes);
+    }
 
     public void PeerGone(NodeId peer) => loop.PostToAll(new PeerGoneInput(peer));
 

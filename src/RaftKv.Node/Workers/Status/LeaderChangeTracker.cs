@@ -11,7 +11,7 @@ internal sealed class LeaderChangeTracker
 
     // The cause, derived from the events since the last leader change.
     private LeaderChangeReason? _nextChangeReason;
-    private bool _isDiskStuck;
+    private LeaderChangeReason? _handoverReason;
     private Term _term;
 
     /// <summary>The newest change.</summary>
@@ -46,11 +46,17 @@ internal sealed class LeaderChangeTracker
         switch (raftEvent)
         {
             case DiskStuck:
-                _isDiskStuck = true;
+                _handoverReason = LeaderChangeReason.DiskStuck;
+                break;
+            case LinksSlow:
+                _handoverReason = LeaderChangeReason.LinksSlow;
+                break;
+            case TransferAborted:
+                _handoverReason = null;
                 break;
             case RoleChanged roleChange:
                 _nextChangeReason = CauseOf(roleChange) ?? _nextChangeReason;
-                _isDiskStuck = false;
+                _handoverReason = null;
                 _term = roleChange.Term;
                 break;
             case LeaderChanged leaderChanged:
@@ -68,10 +74,7 @@ internal sealed class LeaderChangeTracker
     private LeaderChangeReason? CauseOf(RoleChanged roleChange)
     {
         if (roleChange.Previous == Role.Leader)
-        {
-            return _isDiskStuck ? LeaderChangeReason.DiskStuck
-                : roleChange.Term > _term ? LeaderChangeReason.HandedOver : LeaderChangeReason.QuorumLost;
-        }
+            return _handoverReason ?? (roleChange.Term > _term ? LeaderChangeReason.HandedOver : LeaderChangeReason.QuorumLost);
         return roleChange.Current == Role.PreCandidate && LastChange.Leader is not null ? LeaderChangeReason.LeaderSilent : null;
     }
 

@@ -108,6 +108,9 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
             case DiskStuck:
                 NodeLog.DiskStuck(logger, self, group);
                 break;
+            case LinksSlow:
+                NodeLog.LinksSlow(logger, self, group);
+                break;
             case LeaderChanged leader when leader.Leader == NodeId.None:
                 NodeLog.LeaderLost(logger, self, group, leader.Term);
                 break;

@@ -29,6 +29,9 @@ internal interface ISimulatedNetworkMember
     /// <summary>Passes a datagram to the node. A paused member gets it when it resumes.</summary>
     void ReceiveDatagram(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram);
 
+    /// <summary>Records bytes that the member has sent or received.</summary>
+    void CountBytes(int bytes);
+
     /// <summary>Runs work that reads this member's disk on behalf of another.</summary>
     void RunDiskReadForPeer(Action work);
 }

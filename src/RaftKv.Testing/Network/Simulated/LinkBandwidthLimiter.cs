@@ -4,10 +4,14 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Network;
 
-/// <summary>Limits the bandwidth of a member's links. Each direction to each peer has the full rate and a bounded queue.</summary>
+/// <summary>Limits the bandwidth of a member's links, each with a bounded queue, and delays its main connections.</summary>
 internal sealed class LinkBandwidthLimiter(VirtualTimeEventQueue events)
 {
     private readonly Dictionary<NodeId, long> _bytesPerSecond = [];
+
+    // An uplink has no receiver, and a downlink no sender.
+    private readonly Dictionary<(NodeId From, NodeId To), long> _sharedBytesPerSecond = [];
+    private readonly Dictionary<(NodeId From, NodeId To), long> _mainDelayMicros = [];
     private readonly Dictionary<(NodeId From, NodeId To), long> _busyUntilMicros = [];
     private readonly Dictionary<(NodeId From, NodeId To), long> _urgentBusyUntilMicros = [];
 
@@ -17,32 +21,42 @@ internal sealed class LinkBandwidthLimiter(VirtualTimeEventQueue events)
     /// <summary>A message that would queue for longer is dropped.</summary>
     public long QueueMicrosMax { get; set; } = 1_000_000;
 
-    public bool IsLimited => _bytesPerSecond.Count > 0;
+    public bool IsLimited => _bytesPerSecond.Count + _sharedBytesPerSecond.Count + _mainDelayMicros.Count > 0;
 
+    /// <summary>Gives each direction to each peer this rate, and a queue of its own.</summary>
     public void SetLimit(NodeId member, long bytesPerSecond) => _bytesPerSecond[member] = bytesPerSecond;
 
-    public void RemoveLimits() => _bytesPerSecond.Clear();
+    /// <summary>Makes everything that a member sends share one rate and one queue.</summary>
+    public void SetUplink(NodeId member, long bytesPerSecond) => _sharedBytesPerSecond[(member, NodeId.None)] = bytesPerSecond;
 
-    /// <summary>Returns the time to send the given number of bytes on an idle connection, in microseconds.</summary>
-    public long TransferMicros(NodeId from, NodeId to, int byteCount) => _bytesPerSecond.Count == 0
-        ? 0
-        : byteCount * 1_000_000L / Math.Min(
-            _bytesPerSecond.GetValueOrDefault(from, long.MaxValue), _bytesPerSecond.GetValueOrDefault(to, long.MaxValue));
+    /// <summary>Makes everything that a member receives share one rate and one queue.</summary>
+    public void SetDownlink(NodeId member, long bytesPerSecond) => _sharedBytesPerSecond[(NodeId.None, member)] = bytesPerSecond;
 
-    /// <summary>Returns how long a message would wait for the main connection, in microseconds.</summary>
-    public long QueueMicros(NodeId from, NodeId to) =>
-        IsLimited ? Math.Max(0, _busyUntilMicros.GetValueOrDefault((from, to)) - events.NowMicros) : 0;
+    /// <summary>Delays a main connection, but not the urgent one beside it.</summary>
+    public void SetMainDelay(NodeId from, NodeId to, long micros) => _mainDelayMicros[(from, to)] = micros;
+
+    public void RemoveLimits()
+    {
+        _bytesPerSecond.Clear();
+        _sharedBytesPerSecond.Clear();
+        _mainDelayMicros.Clear();
+    }
+
+    /// <summary>Returns the time to send a part of a snapshot. It has its own connection, so it queues only on a shared link.</summary>
+    public long SnapshotMicros(NodeId from, NodeId to, int byteCount) => _sharedBytesPerSecond.ContainsKey(QueueOf(from, to))
+        ? Occupy(from, to, TransferMicros(from, to, byteCount))
+        : TransferMicros(from, to, byteCount);
+
+    /// <summary>Returns how long a message would be held up on the main connection, in microseconds.</summary>
+    public long MainDelayMicros(NodeId from, NodeId to) => IsLimited ? QueueMicros(from, to) + _mainDelayMicros.GetValueOrDefault((from, to)) : 0;
 
     /// <summary>Queues a message. Returns the microseconds until it has been sent, or null if the queue is full.</summary>
     public long? Enqueue(NodeId from, NodeId to, int byteCount)
     {
+        long delayMicros = _mainDelayMicros.GetValueOrDefault((from, to));
         if (TransferMicros(from, to, byteCount) is not (> 0 and var transferMicros))
-            return 0;
-        long queueDelayMicros = QueueMicros(from, to);
-        if (queueDelayMicros > QueueMicrosMax)
-            return null;
-        _busyUntilMicros[(from, to)] = events.NowMicros + queueDelayMicros + transferMicros;
-        return queueDelayMicros + transferMicros;
+            return delayMicros;
+        return QueueMicros(from, to) > QueueMicrosMax ? null : Occupy(from, to, transferMicros) + delayMicros;
     }
 
     /// <summary>As <see cref="Enqueue"/>, for the urgent connection. It gets half of the rate, and the main connection loses what it uses.</summary>
@@ -53,9 +67,30 @@ internal sealed class LinkBandwidthLimiter(VirtualTimeEventQueue events)
         long ownQueueMicros = Math.Max(0, _urgentBusyUntilMicros.GetValueOrDefault((from, to)) - events.NowMicros);
         if (ownQueueMicros > 2 * TransferMicros(from, to, UrgentTraffic.QueueBytesMax))
             return null;
-        long mainQueueMicros = QueueMicros(from, to);
+        long mainQueueMicros = Occupy(from, to, transferMicros) - transferMicros;
         _urgentBusyUntilMicros[(from, to)] = events.NowMicros + ownQueueMicros + (2 * transferMicros);
-        _busyUntilMicros[(from, to)] = events.NowMicros + mainQueueMicros + transferMicros;
         return ownQueueMicros + (2 * transferMicros) + Math.Min(mainQueueMicros, TransferMicros(from, to, SharedBufferBytes));
     }
+
+    // The time to send the given number of bytes on an idle connection.
+    private long TransferMicros(NodeId from, NodeId to, int byteCount) => !IsLimited
+        ? 0
+        : byteCount * 1_000_000L / _sharedBytesPerSecond.GetValueOrDefault(
+            QueueOf(from, to),
+            Math.Min(_bytesPerSecond.GetValueOrDefault(from, long.MaxValue), _bytesPerSecond.GetValueOrDefault(to, long.MaxValue)));
+
+    private long QueueMicros(NodeId from, NodeId to) => Math.Max(0, _busyUntilMicros.GetValueOrDefault(QueueOf(from, to)) - events.NowMicros);
+
+    // Returns the time until the transfer ends.
+    private long Occupy(NodeId from, NodeId to, long transferMicros)
+    {
+        long micros = QueueMicros(from, to) + transferMicros;
+        _busyUntilMicros[QueueOf(from, to)] = events.NowMicros + micros;
+        return micros;
+    }
+
+    private (NodeId From, NodeId To) QueueOf(NodeId from, NodeId to) =>
+        _sharedBytesPerSecond.ContainsKey((from, NodeId.None)) ? (from, NodeId.None)
+        : _sharedBytesPerSecond.ContainsKey((NodeId.None, to)) ? (NodeId.None, to)
+        : (from, to);
 }

@@ -1,6 +1,7 @@
 using System.Buffers;
 using RaftKv.Diagnostics;
 using RaftKv.Node.Driver;
+using RaftKv.Node.Links;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
@@ -26,6 +27,7 @@ public sealed class SimulatedNetwork
     private readonly VirtualTimeEventQueue _events;
     private readonly SplittableRandom _random;
     private readonly SplittableRandom _urgentRandom;
+    private readonly SplittableRandom _linkRandom;
     private readonly Dictionary<(NodeId From, NodeId To), SimulatedConnectionPair> _connections = [];
     private readonly TraceHash _traceHash;
     private readonly Func<NodeId, ISimulatedNetworkMember> _getMember;
@@ -43,6 +45,7 @@ public sealed class SimulatedNetwork
         _events = events;
         _random = random;
         _urgentRandom = random.Fork("urgent");
+        _linkRandom = _urgentRandom.Fork("links");
         _traceHash = traceHash;
         _getMember = member;
         SnapshotRegistry = new SimulatedSnapshotRegistry(events);
@@ -147,7 +150,7 @@ public sealed class SimulatedNetwork
         ReadOnlySpan<byte> bytes = _encodeBuffer.WrittenSpan;
         _traceHash.Add(_events.NowMicros, message.From.Value, message.To.Value, bytes.Length);
         _traceHash.Add(bytes);
-        ConnectionsOf(message.From, message.To).MainBytes += bytes.Length;
+        CountSentBytes(message.From, message.To, bytes.Length);
         if (UrgentTraffic.Includes(message) && NeedsUrgentCopy(message.From, message.To))
             SendUrgentCopy(message.From, message.To, bytes.ToArray());
         if (_random.Chance(Faults.CorruptChance))
@@ -197,10 +200,15 @@ public sealed class SimulatedNetwork
 
     internal void SendDatagram(NodeId from, NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
+        if (LinkDatagram.IsLinkDatagram(group, datagram.Span))
+        {
+            SendLinkDatagram(from, to, datagram);
+            return;
+        }
         _traceHash.Add(_events.NowMicros, from.Value, to.Value);
         bool isDiagnostics = ReportHeardInput.GroupOfChannel(group) is null && DiagnosticsDatagram.IsDiagnosticsDatagram(datagram.Span);
         int byteCount = isDiagnostics ? DiagnosticsDatagramBytes : DatagramOverheadBytes + datagram.Length;
-        ConnectionsOf(from, to).MainBytes += byteCount;
+        CountSentBytes(from, to, byteCount);
         if (BandwidthLimiter.Enqueue(from, to, byteCount) is { } queueDelayMicros)
             Transmit(from, to, () => _getMember(to).ReceiveDatagram(from, group, datagram), queueDelayMicros);
         else
@@ -255,7 +263,9 @@ public sealed class SimulatedNetwork
     internal void SimulateRoundTrip(NodeId from, NodeId to, int bytes, Action onSuccess, Action onFailure)
     {
         bool isLost = _random.Chance(Faults.LossChance);
-        _events.ScheduleAfter(BandwidthLimiter.TransferMicros(from, to, bytes) + RandomDelayMicros(), () =>
+        _getMember(from).CountBytes(bytes);
+        _getMember(to).CountBytes(bytes);
+        _events.ScheduleAfter(BandwidthLimiter.SnapshotMicros(from, to, bytes) + RandomDelayMicros(), () =>
         {
             if (isLost || _cutLinks.Contains((from, to)) || _cutLinks.Contains((to, from)))
                 onFailure();
@@ -315,8 +325,26 @@ public sealed class SimulatedNetwork
         return connections;
     }
 
+    private void CountSentBytes(NodeId from, NodeId to, int byteCount)
+    {
+        ConnectionsOf(from, to).MainBytes += byteCount;
+        _getMember(from).CountBytes(byteCount);
+    }
+
+    // These datagrams have their own random numbers, so that measuring the links does not change what else happens in a seed.
+    private void SendLinkDatagram(NodeId from, NodeId to, ReadOnlyMemory<byte> datagram)
+    {
+        int byteCount = DatagramOverheadBytes + datagram.Length;
+        CountSentBytes(from, to, byteCount);
+        if (BandwidthLimiter.Enqueue(from, to, byteCount) is not { } queueDelayMicros || _linkRandom.Chance(Faults.LossChance))
+            return;
+        _events.ScheduleAfter(
+            queueDelayMicros + RandomDelayMicros(_linkRandom),
+            () => HandleArrival(from, to, () => _getMember(to).ReceiveDatagram(from, LinkDatagram.Channel, datagram)));
+    }
+
     private bool NeedsUrgentCopy(NodeId from, NodeId to) =>
-        ConnectionsOf(from, to).OnUrgentTraffic(BandwidthLimiter.QueueMicros(from, to) + Faults.DelayMicrosMin + Faults.DelayMicrosMax);
+        ConnectionsOf(from, to).OnUrgentTraffic(BandwidthLimiter.MainDelayMicros(from, to) + Faults.DelayMicrosMin + Faults.DelayMicrosMax);
 
     private void SendUrgentCopy(NodeId from, NodeId to, byte[] message) =>
         TransmitUrgent(from, to, message.Length, () => _getMember(to).ReceiveUrgentCopy(Decode(message)));
@@ -355,7 +383,10 @@ public sealed class SimulatedNetwork
         if (TryHoldBack(inFlightMessage.From, inFlightMessage.To, inFlightMessage.ArrivalCallback))
             return;
         if (CheckLinkAndCountDelivery(inFlightMessage.From, inFlightMessage.To))
+        {
+            _getMember(inFlightMessage.To).CountBytes(inFlightMessage.Bytes.Length);
             _getMember(inFlightMessage.To).Receive(Decode(inFlightMessage.Bytes));
+        }
         _messagePool.Push(inFlightMessage);
     }
 
