@@ -1,5 +1,4 @@
 using System.Net;
-using RaftKv.Node.Workers;
 
 namespace RaftKv.Node;
 

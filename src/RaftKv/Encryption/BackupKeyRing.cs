@@ -1,5 +1,3 @@
-using RaftKv.Node.Workers;
-
 namespace RaftKv.Encryption;
 
 /// <summary>The key that encrypts new backups, and all keys that may decrypt existing ones.</summary>

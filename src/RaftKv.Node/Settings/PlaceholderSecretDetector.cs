@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 
-namespace RaftKv.Node.Workers;
+namespace RaftKv;
 
 /// <summary>Recognizes secrets and keys that were left over from a template or copied from an example.</summary>
 internal static partial class PlaceholderSecretDetector
