@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Globalization;
 using System.Security.Cryptography;
 using Grpc.Core;
 using RaftKv.Calls;
@@ -49,10 +50,17 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner, ClientAdm
     {
         using AdmittedCall? call =
             HoldRenewalScope.IsActive || admission.IsLaterStep ? null : await admission.AdmitRenewalAsync(cancellationToken).InPlace();
+        HoldRenewalScope? hold = HoldRenewalScope.Find(id);
+        long keyCreateRevision = hold?.KeyCreateRevision ?? 0;
         ValueTask<long> renewalTask = call is null
-            ? callRunner.RunAsync(CallRetryKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id), cancellationToken)
-            : callRunner.RunAsync(CallRetryKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id), call.Value);
+            ? callRunner.RunAsync(CallRetryKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id, keyCreateRevision), cancellationToken)
+            : callRunner.RunAsync(CallRetryKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id, keyCreateRevision), call.Value);
         long ttlSeconds = await renewalTask.ConfigureAwait(false);
+        if (ttlSeconds == SessionWriteLimits.TtlForMissingHoldKey && hold is not null)
+        {
+            hold.ReportKeyGone();
+            return new LeaseGrant { Id = id, TimeToLive = TimeSpan.Zero };
+        }
         return ttlSeconds > 0 ? new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromSeconds(ttlSeconds) } : throw LeaseNotFoundError(id);
     }
 
@@ -113,10 +121,12 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner, ClientAdm
         }
     }
 
-    private static async Task<long> KeepAliveAsync(CallAttempt attempt, long id)
+    private static async Task<long> KeepAliveAsync(CallAttempt attempt, long id, long keyCreateRevision)
     {
+        CallOptions options = keyCreateRevision == 0 ? attempt.Options : attempt.Options.WithHeaders(
+            [.. attempt.Options.Headers!, new(SessionWriteLimits.HoldRevisionHeaderName, keyCreateRevision.ToString(CultureInfo.InvariantCulture))]);
         using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call =
-            attempt.Endpoint.LeaseRenewalClient.LeaseKeepAlive(attempt.Options);
+            attempt.Endpoint.LeaseRenewalClient.LeaseKeepAlive(options);
         try
         {
             await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id }).ConfigureAwait(false);

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
@@ -88,6 +89,7 @@ internal sealed class LeaseService(
         IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> responses, ServerCallContext context,
         CancellationToken token)
     {
+        long keyCreateRevision = ReadHoldRevision(context);
         while (await requests.MoveNext(token).ConfigureAwait(false))
         {
             long id = requests.Current.ID;
@@ -97,7 +99,8 @@ internal sealed class LeaseService(
             LeaseKeepAliveResponse response = new() { Header = headers.ForCurrentRevision(), ID = id };
             try
             {
-                response.TTL = CeilingSeconds((await store.Leases.KeepAliveAsync(id, token).ConfigureAwait(false)).TimeToLive);
+                (TimeSpan timeToLive, bool isKeyGone) = await store.LeaseService.RenewAsync(id, keyCreateRevision, token).ConfigureAwait(false);
+                response.TTL = isKeyGone ? SessionWriteLimits.TtlForMissingHoldKey : CeilingSeconds(timeToLive);
             }
             catch (RaftKvException e) when (e.Error == RaftKvError.LeaseNotFound)
             {
@@ -105,6 +108,14 @@ internal sealed class LeaseService(
             }
             await responses.WriteAsync(response, token).ConfigureAwait(false);
         }
+    }
+
+    private static long ReadHoldRevision(ServerCallContext context)
+    {
+        const string name = SessionWriteLimits.HoldRevisionHeaderName;
+        return long.TryParse(context.GetHeader(name) ?? "0", NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
+            ? revision
+            : throw new RpcException(new Status(StatusCode.InvalidArgument, $"The header {name} must be a revision, or be left out."));
     }
 
     private static long CeilingSeconds(TimeSpan time) => (long)Math.Ceiling(time.TotalSeconds);

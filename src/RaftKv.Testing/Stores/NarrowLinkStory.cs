@@ -31,7 +31,7 @@ internal sealed class NarrowLinkStory
     private readonly byte[] _value;
     private int _writeCount;
 
-    private NarrowLinkStory(SplittableRandom random)
+    private NarrowLinkStory(SplittableRandom random, bool hasEarlierLeader)
     {
         _random = random;
         LogFormat newest = new(3, MachineFormat.Newest);
@@ -48,6 +48,7 @@ internal sealed class NarrowLinkStory
         Dictionary<SimulatedNode, KeyValueStore> stores = _cluster.Nodes.ToDictionary(static node => node, static node => node.OpenStore());
         _cluster.RunUntil(() => _cluster.Nodes.All(node => node.Requests!.Status.ActiveFormat == newest));
         _nodes = [.. _cluster.Nodes.OrderBy(node => node != _cluster.Leader)];
+        _nodes[0].ChecksNoHoldKeys = hasEarlierLeader;
         _stores = [.. _nodes.Select(node => stores[node])];
         _locks = [.. _stores.Select((store, i) => Await(store.Locks.AcquireAsync($"lock/{i}", new LockOptions { TimeToLive = TimeToLive })))];
         _term = _nodes[0].Driver!.Term;
@@ -68,7 +69,8 @@ internal sealed class NarrowLinkStory
     {
         try
         {
-            NarrowLinkStory story = new(new SplittableRandom(seed).Fork("narrow link"));
+            // Keys are deleted under a leader that does not check them. BrokenHoldStory has a leader that does.
+            NarrowLinkStory story = new(new SplittableRandom(seed).Fork("narrow link"), hasEarlierLeader: seed % (ulong)PlotCount is 3 or 4);
             Action[] plots =
             [
                 story.NarrowOneFollower, story.NarrowAllLinks, story.SendLargeEntry, story.DeleteKeyBehindGrowingLag,

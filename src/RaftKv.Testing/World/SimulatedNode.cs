@@ -54,6 +54,9 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
     /// <inheritdoc cref="INodeTestHooks.IgnoresDataGaps"/>
     internal bool IgnoresDataGaps { get; set; }
 
+    /// <summary>Whether the member responds to renewals as release 0.10 does, so that no holder asks it to check a key.</summary>
+    internal bool ChecksNoHoldKeys { get; set; }
+
     /// <summary>The member's disk; it outlives crashes.</summary>
     public SimulatedDisk Disk { get; private set; }
 

@@ -1,3 +1,4 @@
+using RaftKv.Leases;
 using RaftKv.Node;
 using RaftKv.Node.Limits;
 using RaftKv.Node.Threads;
@@ -91,7 +92,9 @@ internal sealed class SimulatedRaftNode(
     public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram) => innerNode.SendDatagram(to, datagram);
 
     public void SendUrgentDatagram(NodeId to, ReadOnlyMemory<byte> datagram, Func<ReadOnlyMemory<byte>> encodeCopy) =>
-        Inner.SendUrgentDatagram(to, datagram, encodeCopy);
+        Inner.SendUrgentDatagram(
+            to, node.ChecksNoHoldKeys ? WithoutOfferToCheckKeys(datagram, isUrgentCopy: false) : datagram,
+            node.ChecksNoHoldKeys ? () => WithoutOfferToCheckKeys(encodeCopy(), isUrgentCopy: true) : encodeCopy);
 
     public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => innerNode.ReceiveDatagrams(receiver);
 
@@ -197,4 +200,12 @@ internal sealed class SimulatedRaftNode(
         using DedicatedThreadContext.SynchronizationContextScope scope = new(SynchronizationContext.Current, Scheduler.FromTimeProvider(Time));
         respond();
     });
+
+    private static ReadOnlyMemory<byte> WithoutOfferToCheckKeys(ReadOnlyMemory<byte> datagram, bool isUrgentCopy) =>
+        LeaseMessageCodec.Decode(datagram) is (var requestId, _, { } responses)
+            ? LeaseMessageCodec.EncodeResponse(requestId, responses.ConvertAll(WithoutOfferToCheckKeys), isUrgentCopy)
+            : datagram;
+
+    private static LeaderLeaseResponse WithoutOfferToCheckKeys(LeaderLeaseResponse response) =>
+        response.Outcome == LeaseRequestOutcome.AliveWithoutKeyCheck ? response with { Outcome = LeaseRequestOutcome.Alive } : response;
 }

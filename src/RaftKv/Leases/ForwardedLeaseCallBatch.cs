@@ -7,12 +7,12 @@ internal sealed class ForwardedLeaseCallBatch
     private readonly Action<IReadOnlyList<LeaderLeaseResponse>> _sendResponses;
     private int _pendingCount;
 
-    public ForwardedLeaseCallBatch(List<(long Id, bool KeepsAlive)> requests, Action<IReadOnlyList<LeaderLeaseResponse>> sendResponses)
+    public ForwardedLeaseCallBatch(List<LeaseRequest> requests, Action<IReadOnlyList<LeaderLeaseResponse>> sendResponses)
     {
         _responses = new LeaderLeaseResponse[requests.Count];
         _pendingCount = requests.Count;
         _sendResponses = sendResponses;
-        Calls = [.. requests.Select((request, index) => new ForwardedLeaseCall(this, index, request.Id, request.KeepsAlive))];
+        Calls = [.. requests.Select((request, index) => new ForwardedLeaseCall(this, index, request))];
     }
 
     public IReadOnlyList<LeaseCall> Calls { get; }
@@ -27,8 +27,7 @@ internal sealed class ForwardedLeaseCallBatch
             _sendResponses(_responses);
     }
 
-    private sealed class ForwardedLeaseCall(ForwardedLeaseCallBatch batch, int index, long leaseId, bool isKeepAlive)
-        : LeaseCall(leaseId, isKeepAlive)
+    private sealed class ForwardedLeaseCall(ForwardedLeaseCallBatch batch, int index, LeaseRequest request) : LeaseCall(request)
     {
         public override bool HasCallerStoppedWaiting => batch.IsAbandonedBySender;
 

@@ -11,6 +11,14 @@ internal enum LeaseRequestOutcome : byte
 
     /// <summary>The lease does not exist.</summary>
     NotFound = 2,
+
+    /// <summary>
+    /// As <see cref="Alive"/>, which is how earlier releases read it. The request named no key, but this leader would check one.
+    /// </summary>
+    AliveWithoutKeyCheck = 3,
+
+    /// <summary>The lease was renewed, but the key that the request named is deleted or has another lease.</summary>
+    KeyGone = 4,
 }
 
 /// <summary>The leader's response about one lease. Times are in milliseconds.</summary>

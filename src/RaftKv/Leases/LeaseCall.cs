@@ -1,11 +1,14 @@
 namespace RaftKv.Leases;
 
 /// <summary>A request that only the leader can serve: to renew a lease, or to report its remaining time.</summary>
-internal abstract class LeaseCall(long leaseId, bool isKeepAlive)
+internal abstract class LeaseCall(LeaseRequest request)
 {
-    public long LeaseId => leaseId;
+    public long LeaseId => request.LeaseId;
 
-    public bool IsKeepAlive => isKeepAlive;
+    public bool IsKeepAlive => request.IsKeepAlive;
+
+    /// <inheritdoc cref="HoldRenewalScope.KeyCreateRevision"/>
+    public long KeyCreateRevision => request.KeyCreateRevision;
 
     /// <summary>Whether the caller has stopped waiting.</summary>
     public abstract bool HasCallerStoppedWaiting { get; }

@@ -368,7 +368,24 @@ internal sealed class LeaseManager
                 responses[i] = tracker.CreateResponse(calls[i].LeaseId);
         }
         for (int i = 0; i < responses.Length; i++)
-            calls[i].Complete(responses[i]);
+            calls[i].Complete(responses[i].Outcome == LeaseRequestOutcome.Alive ? CheckKey(calls[i], responses[i]) : responses[i]);
+    }
+
+    // The holder's member may lag for any time, so only the leader can tell. Its state has every write that was acknowledged before the request.
+    private LeaderLeaseResponse CheckKey(LeaseCall call, LeaderLeaseResponse response)
+    {
+        if (call.KeyCreateRevision == 0)
+            return response with { Outcome = LeaseRequestOutcome.AliveWithoutKeyCheck };
+        try
+        {
+            bool hasKey = response.KeyDetachedRevision <= call.KeyCreateRevision || _reader.Read(view =>
+                view.KeysOfLease(call.LeaseId).Any(key => view.Get(key.Span)?.CreateRevision == call.KeyCreateRevision));
+            return response with { Outcome = hasKey ? LeaseRequestOutcome.Alive : LeaseRequestOutcome.KeyGone, KeyDetachedRevision = 0 };
+        }
+        catch (RaftKvException)
+        {
+            return default;     // This member cannot read its state, so the request is sent again.
+        }
     }
 
     private async Task ProposeBatchesAsync()

@@ -9,6 +9,7 @@ namespace RaftKv.Leases;
 /// <code>version: 1 byte (1), kind: 1 byte (1 request, 2 response), number: 8 bytes, count: varint, then for each
 /// request: lease: 8 bytes, whether to renew it: 1 byte; response: verdict: 1 byte, time to live and remaining: varints, milliseconds.</code>
 /// Kind 6 is the urgent copy of a response. It adds <see cref="LeaderLeaseResponse.KeyDetachedRevision"/> to each, as a varint.
+/// Kind 7 is a request that adds <see cref="LeaseCall.KeyCreateRevision"/> to each, as a varint. Releases up to 0.10 ignore it.
 /// </remarks>
 internal static class LeaseMessageCodec
 {
@@ -19,14 +20,18 @@ internal static class LeaseMessageCodec
     private const byte RequestKind = 1;
     private const byte ResponseKind = 2;
     private const byte ResponseCopyKind = 6;
+    private const byte RequestWithKeysKind = 7;
 
-    public static ReadOnlyMemory<byte> EncodeRequest(long requestId, IReadOnlyList<LeaseCall> calls) => FieldWriter.MeasureAndWrite(writer =>
+    public static ReadOnlyMemory<byte> EncodeRequest(long requestId, IReadOnlyList<LeaseCall> calls, bool withKeys) =>
+        FieldWriter.MeasureAndWrite(writer =>
     {
-        WriteHeader(writer, RequestKind, requestId, calls.Count);
+        WriteHeader(writer, withKeys ? RequestWithKeysKind : RequestKind, requestId, calls.Count);
         foreach (LeaseCall call in calls)
         {
             writer.WriteInt64(call.LeaseId);
             writer.WriteFlag(call.IsKeepAlive);
+            if (withKeys)
+                writer.WriteVarint(call.KeyCreateRevision);
         }
     });
 
@@ -45,26 +50,26 @@ internal static class LeaseMessageCodec
     });
 
     /// <summary>Decodes a request or a response. Both lists are null for any other datagram.</summary>
-    public static (long Number, List<(long Id, bool KeepsAlive)>? Requested, List<LeaderLeaseResponse>? Responses) Decode(
-        ReadOnlyMemory<byte> datagram)
+    public static (long Number, List<LeaseRequest>? Requested, List<LeaderLeaseResponse>? Responses) Decode(ReadOnlyMemory<byte> datagram)
     {
         FieldReader reader = new(datagram);
         bool isKnownVersion = reader.ReadByte() == Version;
         byte kind = reader.ReadByte();
         long requestId = reader.ReadInt64();
         int count = reader.ReadCount(LeasesPerMessageMax);
-        List<(long, bool)> requests = [];
+        bool isRequest = kind is RequestKind or RequestWithKeysKind;
+        List<LeaseRequest> requests = [];
         List<LeaderLeaseResponse> responses = [];
         for (int i = 0; i < count && !reader.HasFailed; i++)
         {
-            if (kind == RequestKind)
-                requests.Add((reader.ReadInt64(), reader.ReadFlag()));
+            if (isRequest)
+                requests.Add(new(reader.ReadInt64(), reader.ReadFlag(), kind == RequestWithKeysKind ? reader.ReadVarint(long.MaxValue) : 0));
             else
                 responses.Add(ReadResponse(ref reader, isUrgentCopy: kind == ResponseCopyKind));
         }
-        if (!isKnownVersion || !reader.IsFullyRead || kind is not (RequestKind or ResponseKind or ResponseCopyKind))
+        if (!isKnownVersion || !reader.IsFullyRead || !(isRequest || kind is ResponseKind or ResponseCopyKind))
             return default;
-        return kind == RequestKind ? (requestId, requests, null) : (requestId, null, responses);
+        return isRequest ? (requestId, requests, null) : (requestId, null, responses);
     }
 
     private static LeaderLeaseResponse ReadResponse(ref FieldReader reader, bool isUrgentCopy) =>

@@ -37,18 +37,26 @@ internal sealed class LeaseRequestRouter(LazyRaftNode node, LeaseManager manager
 
     // Numbers begin at random, because a response to this member's previous process may still arrive. See LeaseRequestRouterTests.
     private long? _lastRequestId;
+
+    // Requests name keys only for a leader that has said that it checks them, because one of an earlier release would not respond. That holds for
+    // one term, after which the same member may have been rolled back.
+    private (NodeId Leader, Term Term) _leadershipWithKeyChecks;
     private int _openCallCount;
     private bool _isWatchingLeader;
     private Exception? _closeReason;
 
-    private sealed record SentBatch(IReadOnlyList<LocalLeaseCall> Calls, long SentAt);
+    private sealed record SentBatch(IReadOnlyList<LocalLeaseCall> Calls, long SentAt, (NodeId Leader, Term Term) Leadership);
 
     /// <summary>Sends a request about a lease to the leader.</summary>
     /// <exception cref="RaftKvException">No leader responded before the deadline, too many requests wait, or the member stopped.</exception>
-    public async ValueTask<LeaderLeaseResponse> RequestAsync(long leaseId, bool isKeepAlive, CancellationToken cancellationToken)
+    public ValueTask<LeaderLeaseResponse> RequestAsync(long leaseId, bool isKeepAlive, CancellationToken cancellationToken) =>
+        RequestAsync(new LeaseRequest(leaseId, isKeepAlive), cancellationToken);
+
+    /// <inheritdoc cref="RequestAsync(long, bool, CancellationToken)"/>
+    public async ValueTask<LeaderLeaseResponse> RequestAsync(LeaseRequest request, CancellationToken cancellationToken)
     {
         long deadline = node.Time.GetTimestamp() + (long)(timeout.TotalSeconds * node.Time.TimestampFrequency);
-        LocalLeaseCall call = new(leaseId, isKeepAlive, deadline, taskOptions, this);
+        LocalLeaseCall call = new(request, deadline, taskOptions, this);
         if (Volatile.Read(ref _openCallCount) >= OpenCallsMax && !call.IsForHold)
             throw BusyError();
         lock (_lock)
@@ -69,7 +77,7 @@ internal sealed class LeaseRequestRouter(LazyRaftNode node, LeaseManager manager
     /// <summary>Handles a datagram from another member.</summary>
     public void Receive(NodeId from, ReadOnlyMemory<byte> datagram)
     {
-        (long requestId, List<(long Id, bool KeepsAlive)>? requests, List<LeaderLeaseResponse>? responses) = LeaseMessageCodec.Decode(datagram);
+        (long requestId, List<LeaseRequest>? requests, List<LeaderLeaseResponse>? responses) = LeaseMessageCodec.Decode(datagram);
         if (requests is not null)
             HandleRequests(from, requestId, requests);
         else if (responses is not null)
@@ -208,15 +216,16 @@ internal sealed class LeaseRequestRouter(LazyRaftNode node, LeaseManager manager
                 if (calls.Count == 0)
                     return;
                 _lastRequestId = (_lastRequestId ?? node.DrawNumber() >> 1) + 1;
-                _batchesInFlight.Add(_lastRequestId.Value, new SentBatch(calls, node.Time.GetTimestamp()));
-                request = LeaseMessageCodec.EncodeRequest(_lastRequestId.Value, calls);
+                SentBatch batch = new(calls, node.Time.GetTimestamp(), (leader, node.Status.Raft.Term));
+                _batchesInFlight.Add(_lastRequestId.Value, batch);
+                request = LeaseMessageCodec.EncodeRequest(_lastRequestId.Value, calls, withKeys: batch.Leadership == _leadershipWithKeyChecks);
             }
             node.SendUrgentDatagram(leader, request, () => request);
         }
     }
 
     // Keeps only a sender's latest datagrams. It has few in flight, so it has already resent any older request that is still pending.
-    private void HandleRequests(NodeId from, long requestId, List<(long Id, bool KeepsAlive)> requests)
+    private void HandleRequests(NodeId from, long requestId, List<LeaseRequest> requests)
     {
         ForwardedLeaseCallBatch batch = new(requests, responses => node.SendUrgentDatagram(
             from, LeaseMessageCodec.EncodeResponse(requestId, responses, isUrgentCopy: false),
@@ -239,7 +248,8 @@ internal sealed class LeaseRequestRouter(LazyRaftNode node, LeaseManager manager
         }
     }
 
-    // A copy that has passed the deletion of a lease's key does not count. Its holder would keep renewing without ever seeing the deletion.
+    // Unless the leader has checked the holder's key, a copy that has passed the deletion of a lease's key does not count. Its holder would keep
+    // renewing without ever seeing the deletion.
     private void HandleResponses(long requestId, List<LeaderLeaseResponse> responses)
     {
         long appliedRevision = manager.AppliedRevision;
@@ -251,15 +261,25 @@ internal sealed class LeaseRequestRouter(LazyRaftNode node, LeaseManager manager
             wasResent = _resentBatches.TryGetValue(requestId, out batch);
             if (!(wasResent || _batchesInFlight.TryGetValue(requestId, out batch)))
                 return;
+            if (batch.Calls.Count != responses.Count)
+                return;
             if (endsBatch)
                 (wasResent ? _resentBatches : _batchesInFlight).Remove(requestId);
+            if (responses.Exists(static response => response.Outcome == LeaseRequestOutcome.AliveWithoutKeyCheck))
+                _leadershipWithKeyChecks = batch.Leadership;
         }
-        if (batch!.Calls.Count != responses.Count)
-            return;
         for (int i = 0; i < responses.Count; i++)
         {
-            if (responses[i].Outcome == LeaseRequestOutcome.Retry ? endsBatch && !wasResent : responses[i].KeyDetachedRevision <= appliedRevision)
-                batch.Calls[i].Complete(responses[i]);
+            (LocalLeaseCall call, LeaderLeaseResponse response) = (batch.Calls[i], responses[i]);
+            if (response.Outcome == LeaseRequestOutcome.AliveWithoutKeyCheck && call.KeyCreateRevision != 0)
+            {
+                lock (_lock)
+                    _unsentCalls.Add(call);
+            }
+            else if (response.Outcome == LeaseRequestOutcome.Retry ? endsBatch && !wasResent : response.KeyDetachedRevision <= appliedRevision)
+            {
+                call.Complete(response);
+            }
         }
         SendUnsentCalls();
     }

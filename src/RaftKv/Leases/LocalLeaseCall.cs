@@ -1,14 +1,12 @@
 namespace RaftKv.Leases;
 
 /// <summary>A request of a caller in this process. It is repeated until it has a response, or its deadline has passed.</summary>
-/// <param name="leaseId">The lease.</param>
-/// <param name="isKeepAlive">Whether to renew it.</param>
+/// <param name="request">What the leader is asked.</param>
 /// <param name="deadlineTimestamp">Timestamp of the node's clock.</param>
 /// <param name="taskOptions">Decides where the caller continues.</param>
 /// <param name="router">Repeats and counts the request.</param>
-internal sealed class LocalLeaseCall(
-    long leaseId, bool isKeepAlive, long deadlineTimestamp, TaskCreationOptions taskOptions, LeaseRequestRouter router)
-        : LeaseCall(leaseId, isKeepAlive)
+internal sealed class LocalLeaseCall(LeaseRequest request, long deadlineTimestamp, TaskCreationOptions taskOptions, LeaseRequestRouter router)
+    : LeaseCall(request)
 {
     private readonly TaskCompletionSource<LeaderLeaseResponse> _pendingResponse = new(taskOptions);
 

@@ -87,13 +87,24 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
+        HoldRenewalScope? hold = HoldRenewalScope.Find(id);
+        (TimeSpan timeToLive, bool isKeyGone) = await RenewAsync(id, hold?.KeyCreateRevision ?? 0, cancellationToken).InPlace();
+        if (isKeyGone)
+            hold!.ReportKeyGone();
+        return new LeaseGrant { Id = id, TimeToLive = timeToLive };
+    }
+
+    /// <summary>Renews a lease. Unless the revision is 0, the leader also checks that the lease has a key with that create revision.</summary>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
+    public async ValueTask<(TimeSpan TimeToLive, bool IsKeyGone)> RenewAsync(long id, long keyCreateRevision, CancellationToken cancellationToken)
+    {
         StoreCallDeadline deadline = _node.CallTimeout.StartDeadline();
         await _proposer.WaitForActiveFormatAsync(MachineFormat.FirstWithLeases, cancellationToken).InPlace();
         LeaderLeaseResponse response = await deadline.WithDeadline(
-            _router.RequestAsync(id, isKeepAlive: true, cancellationToken), WriteOutcome.Unknown).InPlace();
+            _router.RequestAsync(new LeaseRequest(id, IsKeepAlive: true, keyCreateRevision), cancellationToken), WriteOutcome.Unknown).InPlace();
         if (response.Outcome == LeaseRequestOutcome.NotFound)
             throw StoreProposer.LeaseNotFoundError(id);
-        return new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromMilliseconds(response.TimeToLiveMillis) };
+        return (TimeSpan.FromMilliseconds(response.TimeToLiveMillis), response.Outcome == LeaseRequestOutcome.KeyGone);
     }
 
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]

@@ -25,10 +25,11 @@ internal sealed class BlockableServer : IAsyncDisposable
 
     public int WaitingCount => Store.WriteQueues.Reporter.WaitingCount;
 
-    public static async Task<BlockableServer> StartAsync()
+    /// <param name="options">The member's options. By default it is a sole member.</param>
+    public static async Task<BlockableServer> StartAsync(KeyValueStoreOptions? options = null)
     {
         BlockableServer server = new();
-        server.Store = await KeyValueStore.OpenAsync(new() { DataDirectory = server._folder.Path, RequestTimeout = 2 * Until.WaitLimit });
+        server.Store = await KeyValueStore.OpenAsync(options ?? new() { DataDirectory = server._folder.Path, RequestTimeout = 2 * Until.WaitLimit });
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
         builder.WebHost.UseUrls("http://127.0.0.1:0");
         builder.Logging.ClearProviders();

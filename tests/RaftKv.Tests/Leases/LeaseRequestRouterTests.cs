@@ -34,8 +34,8 @@ public sealed class LeaseRequestRouterTests
 
         foreach (long requestId in (long[])[100, secondRequestId])
         {
-            ForwardedLeaseCallBatch batch = new([(5, true)], static _ => { });
-            follower.Requests!.SendDatagram(leader.Id, LeaseMessageCodec.EncodeRequest(requestId, batch.Calls));
+            ForwardedLeaseCallBatch batch = new([new LeaseRequest(5, IsKeepAlive: true)], static _ => { });
+            follower.Requests!.SendDatagram(leader.Id, LeaseMessageCodec.EncodeRequest(requestId, batch.Calls, withKeys: false));
             world.Cluster.Run(3 * Second);
         }
 
@@ -54,7 +54,7 @@ public sealed class LeaseRequestRouterTests
 
         RaftKvException refusal = Assert.Throws<RaftKvException>(() => world.Run(leases.KeepAliveAsync(5, Cancel)));
         Assert.Equal((RaftKvError.Busy, WriteOutcome.NotApplied), (refusal.Error, refusal.Outcome));
-        world.Complete(HoldRenewalScope.KeepAliveAsync(leases, 5));
+        world.Run(HoldRenewalScope.KeepAliveAsync(leases, 5));
         Assert.False(flood[flood.Length / 2].IsCompleted);
         world.Complete(new ValueTask(Task.WhenAll(flood)));
         Assert.Equal(5, world.Run(leases.KeepAliveAsync(5, Cancel)).Id);

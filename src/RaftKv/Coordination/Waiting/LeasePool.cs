@@ -230,11 +230,18 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         WaitQueueEntry? renewedHold = null;
         try
         {
-            await HoldRenewalScope.KeepAliveAsync(store.Leases, lease.Id).InPlace();
-            lock (_lock)
+            WaitQueueEntry? hold = lease.Hold;
+            if (await HoldRenewalScope.KeepAliveAsync(store.Leases, lease.Id, hold?.CreateRevision ?? 0).InPlace())
             {
-                lease.RecordRenewal(sentAt);
-                renewedHold = lease.Hold;
+                lock (_lock)
+                {
+                    lease.RecordRenewal(sentAt);
+                    renewedHold = lease.Hold;
+                }
+            }
+            else if (!hold!.IsHolderDeletingKey)
+            {
+                hold.MarkLost();
             }
         }
         catch (Exception failure)

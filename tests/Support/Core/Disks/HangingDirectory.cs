@@ -5,12 +5,17 @@ namespace RaftKv.Tests.Support;
 /// <summary>A directory whose files' flushes wait for permission while <see cref="Hang"/> is set.</summary>
 internal sealed class HangingDirectory(IStorageDirectory inner, ManualResetEventSlim hangs, ManualResetEventSlim goOn) : IStorageDirectory
 {
-    public bool Hang { get; set; }
+    public bool Hang { get => field || Parent is { Hang: true }; set; }
+
+    /// <summary>Whether <see cref="Hang"/> applies to subdirectories too.</summary>
+    public bool IsRecursive { get; init; }
 
     /// <summary>Reads that return these bytes also block, including reads in subdirectories.</summary>
     public byte[]? SlowBytes { get; init; }
 
     public string Path => inner.Path;
+
+    private HangingDirectory? Parent { get; init; }
 
     public IReadOnlyList<string> List() => inner.List();
 
@@ -24,7 +29,12 @@ internal sealed class HangingDirectory(IStorageDirectory inner, ManualResetEvent
 
     public void Delete(string name) => inner.Delete(name);
 
-    public IStorageDirectory OpenDirectory(string name) => new HangingDirectory(inner.OpenDirectory(name), hangs, goOn) { SlowBytes = SlowBytes };
+    public IStorageDirectory OpenDirectory(string name) => new HangingDirectory(inner.OpenDirectory(name), hangs, goOn)
+    {
+        SlowBytes = SlowBytes,
+        IsRecursive = IsRecursive,
+        Parent = IsRecursive ? this : null,
+    };
 
     public void Flush() => inner.Flush();
 
