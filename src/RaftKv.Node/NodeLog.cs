@@ -127,6 +127,12 @@ internal static partial class NodeLog
     [LoggerMessage(181, LogLevel.Information, "Node {Node}, group {Group} gave up its incomplete log and state, and waits to be readmitted")]
     public static partial void FormerWitnessSetAside(ILogger logger, NodeId node, GroupId group);
 
+    [LoggerMessage(185, LogLevel.Information, "Node {Node}, group {Group} is a witness, and erased any data that it had received")]
+    public static partial void WitnessErased(ILogger logger, NodeId node, GroupId group);
+
+    [LoggerMessage(186, LogLevel.Warning, "Node {Node}, group {Group} is a witness, but could not erase its data, and will try again: {Reason}")]
+    public static partial void WitnessErasureFailed(ILogger logger, NodeId node, GroupId group, string reason);
+
     [LoggerMessage(44, LogLevel.Warning,
         "Node {Node} could not read its log and set it aside under names that end with .damaged; it waits to be readmitted: {Reason}")]
     public static partial void LogSetAside(ILogger logger, NodeId node, string reason);

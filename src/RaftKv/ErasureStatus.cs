@@ -17,7 +17,7 @@ public sealed class ErasureStatus
     /// </summary>
     public IReadOnlyList<FormerMember> FormerMembers { get; init; } = [];
 
-    /// <summary>The current members. Witnesses are not listed, because they store no data.</summary>
+    /// <summary>The current members. A witness is listed only until it confirms that it has no data.</summary>
     public required IReadOnlyList<MemberErasure> Members { get; init; }
 
     /// <summary>

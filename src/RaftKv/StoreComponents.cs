@@ -82,7 +82,7 @@ internal sealed class StoreComponents
         Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };
         ErasureConditionWaiter erasureWaiter = new(node, machine.Erasure.ProgressSignal);
         _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, erasureWaiter, Backups, Logger);
-        Erasure = new ErasureService(node, Reader, _erasureStarter, erasureWaiter, Backups, member => Diagnostics.NameOf(member));
+        Erasure = new ErasureService(node, Reader, _erasureStarter, erasureWaiter, Backups, Diagnostics);
         if (node.IsOpen)
             SubscribeToErasures();
         node.ReceiveDatagrams(RouteDatagram);

@@ -19,8 +19,8 @@ public sealed class LaggingHolderTests
         using ManualResetEventSlim hangs = new(), goOn = new();
         Dictionary<NodeId, EndPoint> members = FreePorts.Pick(3).Index().ToDictionary(one => new NodeId(one.Index + 1), one => (EndPoint)one.Item);
         using HangingDirectory disk = new(OsDirectory.Open(folder.Path), hangs, goOn) { IsRecursive = true };
-        await using KeyValueStore first = await KeyValueStore.OpenAsync(OptionsOf(1, new InMemory.MemoryDirectory()));
-        await using KeyValueStore second = await KeyValueStore.OpenAsync(OptionsOf(2, new InMemory.MemoryDirectory()));
+        await using KeyValueStore first = await KeyValueStore.OpenAsync(OptionsOf(1, new MemoryDirectory()));
+        await using KeyValueStore second = await KeyValueStore.OpenAsync(OptionsOf(2, new MemoryDirectory()));
         await first.PutAsync("one of these two leads", "");
         await using BlockableServer lagging = await BlockableServer.StartAsync(OptionsOf(3, disk));
         await using RaftKvClient client = TestClient.Connect(lagging.Url);

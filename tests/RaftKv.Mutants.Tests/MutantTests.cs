@@ -68,6 +68,8 @@ public sealed class MutantTests
         : mutant.Name.StartsWith("Growth", StringComparison.Ordinal) ? () => GrowthStory.Run(seed)
         : mutant.Name.StartsWith("FormerWitness", StringComparison.Ordinal) ? () => WitnessStory.Run(seed)
         : mutant.Name.StartsWith("LogMove", StringComparison.Ordinal) ? () => LogMoveStory.Run(seed)
+        : mutant.Name.StartsWith("WitnessData", StringComparison.Ordinal) ? () => WitnessDataStory.Run(seed)
+        : mutant.Name.StartsWith("BrokenHold", StringComparison.Ordinal) ? () => BrokenHoldStory.Run(seed)
         : mutant.Name.StartsWith("Origin", StringComparison.Ordinal) ? () => MistakenRestoreStory.Run(seed)
         : mutant.Name.StartsWith("MachineBackup", StringComparison.Ordinal) ? () => MachineBackupWorkload.Simulation.Run(seed).Failure
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? () => OutcomeStory.Run(seed)

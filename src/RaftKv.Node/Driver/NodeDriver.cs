@@ -146,7 +146,7 @@ public sealed class NodeDriver
     /// <summary>Whether the driver runs, and no request, stop, installation or rebuild is in progress.</summary>
     internal bool HasNoPendingWork =>
         StopReason is null && !_stopCoordinator.IsStopRequested && _unreachablePeers.Count == 0
-            && !_components.SnapshotCoordinator.IsInstalling
+        && !_components.SnapshotCoordinator.IsInstalling && _context.Options.Erasure.WitnessEraser is not { IsErasing: true }
         && !_stopCoordinator.IsDraining && !IsRebuilding && _components.Requests.Count + _components.Membership.PendingRequestCount == 0;
 
     /// <inheritdoc cref="RaftCore.UnwrittenBytes"/>

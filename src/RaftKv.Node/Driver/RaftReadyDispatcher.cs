@@ -19,7 +19,11 @@ internal sealed class RaftReadyDispatcher(
             return;
         ReportConfigurations(ready);
         if (ready.Persist is { } batch)
+        {
             context.DataGap?.OnEntries(batch.Entries);
+            if (StrippedEntries.HasPayloads(batch.Entries.Span))
+                context.Options.Erasure.WitnessEraser?.BeforeStoringData();
+        }
         // The leader sends appends in parallel with its own write (thesis 10.2.1). Votes and acknowledgements wait for the write.
         foreach (Message message in ready.SendNow.Span)
         {

@@ -36,6 +36,8 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
         {
             components.ActiveRepair = CreateRebuildTask();
         }
+        if (components.ActiveRepair is not null)
+            context.Options.Erasure.WitnessEraser?.BeforeStoringData();
         return components.ActiveRepair is not null;
     }
 
@@ -129,6 +131,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
         stopCoordinator.FailRequests(NodeErrorFactory.RebuildingState());
         StateRebuildTask rebuild = CreateRebuildTask();
         components.ActiveRepair = rebuild;
+        context.Options.Erasure.WitnessEraser?.BeforeStoringData();
         rebuild.BeginRebuild();
     }
 

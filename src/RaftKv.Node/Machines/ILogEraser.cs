@@ -11,6 +11,9 @@ internal interface ILogEraser
     /// <summary>Describes old data that this log cannot erase, or null.</summary>
     string? UnerasableDataDescription { get; }
 
+    /// <summary>Whether the member is a witness with a committed role, and has erased all data that it has received.</summary>
+    bool IsWitnessErased { get; }
+
     /// <summary>Whether the log has finished an erasure, even before a restart.</summary>
     Task<bool> HasErasedAsync(long erasureId);
 

@@ -67,7 +67,8 @@ internal sealed class DataGapTracker(NodeId self, long incarnation)
     public bool LacksDataIn(Configuration list) =>
         HasGap && list.IsMember(self) && !list.IsWitness(self) && (WasWitness || list.IncarnationOf(self) == incarnation);
 
-    private bool RecordsAsWitness(Configuration list) => list.IsWitness(self) && list.IncarnationOf(self) == incarnation;
+    /// <summary>Whether a list has this member as a witness, with its current disk.</summary>
+    public bool RecordsAsWitness(Configuration list) => list.IsWitness(self) && list.IncarnationOf(self) == incarnation;
 
     private void ExtendTo(LogIndex index) => _gapEnd = LogIndex.Max(_gapEnd, index);
 }

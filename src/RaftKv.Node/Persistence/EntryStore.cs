@@ -81,6 +81,12 @@ public sealed class EntryStore
     /// <summary>The newest readable configuration, committed or not.</summary>
     internal Configuration LatestConfiguration => _groupLog.LatestReadableConfiguration(_groupLog.LastConfigurationIndex);
 
+    /// <summary>Whether the committed and the latest configuration record this disk as a witness's, so that the log fits an empty state.</summary>
+    internal bool IsCommittedWitness(NodeId self, long incarnation) => Repair.Damage.IsNone && !Replacement.IsInstalling
+        && Array.TrueForAll(
+            [LatestConfiguration, _groupLog.LatestReadableConfiguration(CommitIndex)], new DataGapTracker(self, incarnation).RecordsAsWitness)
+        && _groupLog.CompareState(self, LogPosition.Zero) == StateCondition.Fits;
+
     /// <inheritdoc cref="RaftGroupLog.FormatAt"/>
     internal LogFormat? FormatAt(LogPosition position) => _groupLog.FormatAt(position);
 

@@ -7,6 +7,17 @@ internal static class StrippedEntries
 {
     public static bool IsStripped(Entry entry) => entry is { Kind: EntryKind.Command, Payload.IsEmpty: true };
 
+    /// <summary>Whether any of the entries is a command with its payload.</summary>
+    public static bool HasPayloads(ReadOnlySpan<Entry> entries)
+    {
+        foreach (Entry entry in entries)
+        {
+            if (entry is { Kind: EntryKind.Command, Payload.IsEmpty: false })
+                return true;
+        }
+        return false;
+    }
+
     /// <summary>Returns the entries before the first stripped one.</summary>
     public static ReadOnlyMemory<Entry> TakeWhileWhole(ReadOnlyMemory<Entry> entries)
     {

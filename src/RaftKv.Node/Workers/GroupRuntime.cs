@@ -21,6 +21,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     private readonly IRevisionedMachine? _revisionedMachine;
     private readonly NodeDriverFactory _driverFactory;
     private readonly LogEraser _logEraser;
+    private readonly WitnessDataEraser _witnessEraser;
     private readonly INodeTestHooks? _testHooks;
     private readonly bool _ownsHost;
     private readonly TimeSpan _stopTimeout;
@@ -69,6 +70,10 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         _logEraser = new(host, id, _logSink, entryStore, _machineRunner, ownsHost);
         IStoreStateMachine? storeMachine = machine as IStoreStateMachine;
         storeMachine?.Erasure.AttachLogEraser(_logEraser);
+        _witnessEraser = new WitnessDataEraser(
+            host, _logEraser, _machineRunner.DiscardStoreAsync, isLogNew: entryStore.IsFresh && entryStore.Repair.Damage.IsNone,
+            retryTicks: 2 * options.ElectionTicks, () => NodeLog.WitnessErased(host.Logger, options.NodeId, id),
+            reason => NodeLog.WitnessErasureFailed(host.Logger, options.NodeId, id, reason));
         storeMachine?.Integrity.PauseMaintenanceOnDamage();
         DiskSpace = new GroupDiskSpace(id, host, _machineRunner.DiskSpaceGuard);
         // A store that the application has opened itself may be elsewhere.
@@ -77,6 +82,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         _driverFactory = new NodeDriverFactory(id, options, host, entryStore, _machineRunner, _logSink, StatusPublisher, DiskSpace)
         {
             GetErasedThroughIndex = () => _logEraser.ReleaseThroughIndex,
+            WitnessEraser = _witnessEraser,
             TakeReleaseRequest = LogShare.TakeReleaseRequest,
             Store = storeMachine,
             SharesHost = !ownsHost,
@@ -323,6 +329,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         await _driverRunner.WhenStopped.OnExecutor();
         _host.Discovery?.Stop();
         _host.Loop.RemoveGroup(Id, _driverRunner);
+        _witnessEraser.Stop();
         _host.RemoveGroup(this);
         _host.RemoveMembersOf(Id);
         await _host.LogWriteWorker.DrainAsync(_logSink, out _logWritesDoneTask).OnExecutor();

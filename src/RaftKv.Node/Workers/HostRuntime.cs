@@ -206,10 +206,21 @@ internal sealed class HostRuntime : IHostMetricsSource
     /// <summary>What the start has decided about the data directory.</summary>
     public required StartPlan StartPlan { get; init; }
 
-    /// <summary>Returns a function that opens a group's state machine in the group's directory.</summary>
+    /// <summary>The group that most recently began to erase a witness's data. Only the loop uses it.</summary>
+    public WitnessDataEraser? LastWitnessEraser { get; set; }
+
+    /// <summary>Returns a function that opens a group's state machine in the group's directory. A witness's directory is emptied first.</summary>
     public Func<EntryStore, IStateMachine> CreateStateMachineFactory(GroupId group, Func<IStorageDirectory, IStateMachine> openMachine) => store =>
-        MachineFiles.Open(store, _self, () => _directory.OpenStateMachineDirectory(group), openMachine,
+    {
+        if (store.IsCommittedWitness(_self, store.Incarnation(Incarnation)))
+        {
+            using IStorageDirectory stateFolder = _directory.OpenStateMachineDirectory(group);
+            foreach (IStorageDirectory folder in StateFolderTree.Walk(stateFolder))
+                DataDirectory.DeleteAllFiles(folder);
+        }
+        return MachineFiles.Open(store, _self, () => _directory.OpenStateMachineDirectory(group), openMachine,
             damage => NodeLog.StateSetAside(Logger, _self, group, damage.Message));
+    };
 
     /// <summary>
     /// Deletes the log entries and files of a group that is not running. The log goes first. After a crash, leftover state machine files are then

@@ -12,13 +12,22 @@ internal sealed class LogEraser(
     HostRuntime host, GroupId group, GroupLogSink sink, EntryStore store, StateMachineRunner stateMachineRunner, bool ownsHost)
     : ILogEraser
 {
+    // A witness applies no commands, so it takes part in none of the store's erasures, whose numbers are revisions.
+    private const long WitnessErasureId = 0;
+
     private readonly string _markerFilePrefix = Start.StateFileLocator.ErasureMarkerPrefix(group);
     private long _currentErasureId;
     private LogIndex _lastIndexToErase;
     private long _releaseThroughIndex;
 
     /// <summary>The entry up to which the log is released, even if other members still need it.</summary>
-    public LogIndex ReleaseThroughIndex => new(Volatile.Read(ref _releaseThroughIndex));
+    public LogIndex ReleaseThroughIndex
+    {
+        get => new(Volatile.Read(ref _releaseThroughIndex));
+        set => Volatile.Write(ref _releaseThroughIndex, value.Value);
+    }
+
+    public bool IsWitnessErased { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <inheritdoc cref="IHostedGroup.HasLogEntriesToErase"/>
     /// <remarks>Read on the log's thread.</remarks>
@@ -44,20 +53,49 @@ internal sealed class LogEraser(
 
     public Task ReleaseEntriesAsync(LogIndex through)
     {
-        Volatile.Write(ref _releaseThroughIndex, through.Value);
+        ReleaseThroughIndex = through;
         return stateMachineRunner.CheckpointAsync();
     }
 
-    public Task<IReadOnlyList<string>?> TryFinishErasureAsync(long erasureId) => RunOnLogThreadAsync(() =>
+    public Task<IReadOnlyList<string>?> TryFinishErasureAsync(long erasureId) => RunOnLogThreadAsync(() => TryFinishErasure(erasureId));
+
+    /// <summary>Whether a witness has erased its data, and has stored none since. Call it before the group starts.</summary>
+    public bool HasWitnessMarker() => host.RootDirectory.Exists(MarkerFileName(WitnessErasureId));
+
+    /// <summary>Deletes the marker before any later write to the log. A failure stops the member, because the marker would be false.</summary>
+    public void DeleteWitnessMarker() =>
+        host.LogWriteWorker.Enqueue(sink, () => host.RootDirectory.DeleteMatchingDurably(name => name == MarkerFileName(WitnessErasureId)));
+
+    /// <summary>As <see cref="BeginErasureAsync"/>, but each call begins again, because more data may have arrived.</summary>
+    public Task BeginWitnessErasureAsync() => RunOnLogThreadAsync(() =>
+    {
+        host.Log.BeginErasure();
+        return _lastIndexToErase = store.LastIndex;
+    });
+
+    /// <summary>As <see cref="TryFinishErasureAsync"/>. A log that has never had data needs only the marker.</summary>
+    public Task<bool> TryFinishWitnessErasureAsync(bool isLogUnused) => RunOnLogThreadAsync(() =>
+    {
+        if (isLogUnused)
+            WriteMarker(WitnessErasureId);
+        return isLogUnused || TryFinishErasure(WitnessErasureId) is not null;
+    });
+
+    private IReadOnlyList<string>? TryFinishErasure(long erasureId)
     {
         if (store.Base.Index < ReleaseThroughIndex || !host.Log.TryFinishErasure())
             return null;
-        IReadOnlyList<string>? deletedDamagedFiles = KeepsDamagedLog ? [] : host.Log.DeleteDamagedSegments();
+        IReadOnlyList<string> deletedDamagedFiles = KeepsDamagedLog ? [] : host.Log.DeleteDamagedSegments();
+        WriteMarker(erasureId);
+        return deletedDamagedFiles;
+    }
+
+    private void WriteMarker(long erasureId)
+    {
         string markerFile = MarkerFileName(erasureId);
         AtomicFileWriter.CreateTemporary(host.RootDirectory, markerFile).Dispose();
         host.RootDirectory.DeleteMatchingDurably(name => name != markerFile && name.StartsWith(_markerFilePrefix, StringComparison.Ordinal));
-        return deletedDamagedFiles;
-    });
+    }
 
     private string MarkerFileName(long erasureId) => _markerFilePrefix + erasureId.ToString(CultureInfo.InvariantCulture);
 

@@ -33,6 +33,9 @@ internal sealed class NodeDriverFactory(
     /// <inheritdoc cref="DriverErasureOptions.GetErasureReleaseIndex"/>
     public required Func<LogIndex> GetErasedThroughIndex { get; init; }
 
+    /// <inheritdoc cref="DriverErasureOptions.WitnessEraser"/>
+    public required IWitnessDataEraser WitnessEraser { get; init; }
+
     /// <inheritdoc cref="DriverDiskSpaceOptions.TakeReleaseRequest"/>
     public required Func<bool> TakeReleaseRequest { get; init; }
 
@@ -211,7 +214,8 @@ internal sealed class NodeDriverFactory(
 
     private DriverErasureOptions CreateErasureOptions() => new()
     {
-        GetErasureReleaseIndex = Store is null ? null : GetErasedThroughIndex,
+        GetErasureReleaseIndex = GetErasedThroughIndex,
+        WitnessEraser = WitnessEraser,
         CreateMemberRemovalCommand = Store is null ? null : Store.Erasure.CreateMemberRemovalCommand,
     };
 

@@ -62,12 +62,15 @@ internal sealed class ConfigurationHistory
     }
 
     /// <summary>The configuration that was in effect at an index.</summary>
-    public Configuration ConfigurationAt(LogIndex index)
+    public Configuration ConfigurationAt(LogIndex index) => EntryAt(index).Configuration;
+
+    /// <summary>The entry of the configuration that was in effect at an index.</summary>
+    public ConfigurationEntry EntryAt(LogIndex index)
     {
         int i = _entries.Count - 1;
         while (i > 0 && _entries[i].Index > index)
             i--;
-        return _entries[i].Configuration;
+        return _entries[i];
     }
 
     /// <summary>Whether a disk identity is known to be one that the member had earlier and has since replaced.</summary>

@@ -60,6 +60,9 @@ internal sealed class PeerProgress(NodeId id, LogIndex nextIndex, RaftOptions op
     /// <summary>The number of heartbeats since the peer's last snapshot report.</summary>
     public int HeartbeatsSinceSnapshotReport { get; set; }
 
+    /// <summary>Whether the peer has reported a failed snapshot transfer to this leader.</summary>
+    public bool HasFailedToFetchState { get; set; }
+
     /// <summary>How long the peer takes to acknowledge entries.</summary>
     public WriteLatencyEstimator AckLatency => _ackLatency;
 

@@ -192,7 +192,7 @@ internal sealed class LeaderRole : RaftRoleBase
         {
             MessageKind.AppendResponse => Receive(peer, (AppendResponse)message),
             MessageKind.AppendRejection => Receive(peer, (AppendRejection)message),
-            MessageKind.SnapshotReport => ReceiveSnapshotReport(peer),
+            MessageKind.SnapshotReport => ReceiveSnapshotReport(peer, (SnapshotReport)message),
             MessageKind.HeartbeatResponse => Receive(peer, (HeartbeatResponse)message),
             _ => ReceiveStatus.NotForThisRole,
         };
@@ -265,13 +265,14 @@ internal sealed class LeaderRole : RaftRoleBase
         return ReceiveStatus.Accepted;
     }
 
-    private static ReceiveStatus ReceiveSnapshotReport(PeerProgress peer)
+    private static ReceiveStatus ReceiveSnapshotReport(PeerProgress peer, SnapshotReport report)
     {
         peer.IsActiveSinceQuorumCheck = true;
         if (peer.State != PeerState.Snapshot)
             return ReceiveStatus.Stale;
         // If the transfer failed, the next heartbeat repeats the offer, as it does when no report arrives.
         peer.HeartbeatsSinceSnapshotReport = 0;
+        peer.HasFailedToFetchState |= report.Failed;
         return ReceiveStatus.Accepted;
     }
 

@@ -188,7 +188,7 @@ internal sealed class LogReplicator
         foreach (PeerProgress peer in _peers)
         {
             // An empty result means that the log cannot be read now. The next heartbeat retries.
-            if (peer.PendingLogReadIndex != range.First || entries.IsEmpty)
+            if (peer.PendingLogReadIndex != range.First || entries.IsEmpty || WitnessPolicy.WithholdsLogFrom(peer))
                 continue;
             peer.PendingLogReadIndex = LogIndex.Zero;
             ReadOnlyMemory<Entry> remainingEntries = entries;
@@ -212,6 +212,8 @@ internal sealed class LogReplicator
 
     private bool TrySendNextAppend(PeerProgress peer)
     {
+        if (WitnessPolicy.WithholdsLogFrom(peer))
+            return false;
         LogIndex lastIndex = LastSendableIndex(peer);
         if (peer.NextIndex > lastIndex && peer.NextIndex > _protocol.Log.Base.Index)
         {
@@ -235,7 +237,8 @@ internal sealed class LogReplicator
     }
 
     private bool NeedsInitialSnapshot(PeerProgress peer) =>
-        peer.NextIndex.Previous == LogIndex.Zero && !peer.IsWitness && _protocol.Options.NeedsInitialSnapshot?.Invoke(peer.Id) == true;
+        peer.NextIndex.Previous == LogIndex.Zero && !WitnessPolicy.HasCommittedRole(peer)
+        && _protocol.Options.NeedsInitialSnapshot?.Invoke(peer.Id) == true;
 
     // Returns the last index that may be sent to a peer.
     private LogIndex LastSendableIndex(PeerProgress peer) => peer.IsWitness ? WitnessPolicy.LastSendableIndex : _protocol.Log.LastIndex;
@@ -251,13 +254,23 @@ internal sealed class LogReplicator
 
     private void OfferSnapshot(PeerProgress peer)
     {
+        if (WitnessPolicy.WithholdsLogFrom(peer))
+            return;
         // An empty member ignores an offer at index zero, so an initial snapshot must include entry 1.
         LogIndex index = LogIndex.Max(_protocol.Log.Base.Index, LogIndex.Zero.Next);
+        Configuration configuration = _protocol.Configurations.ConfigurationAt(index);
+        if (WitnessPolicy.MaySkipState(peer))
+        {
+            index = LogIndex.Max(index, _protocol.Configurations.EntryAt(_protocol.CommitIndex).Index);
+            if (WitnessPolicy.ProveRole(peer) is not { } proof)
+                return;
+            configuration = proof;
+        }
         _protocol.Send(new SnapshotOffer
         {
             Header = _protocol.HeaderTo(peer.Id),
             AtLeast = new LogPosition(_protocol.Log.TermAt(index)!.Value, index),
-            Configuration = _protocol.Configurations.ConfigurationAt(index),
+            Configuration = configuration,
         });
     }
 
@@ -290,16 +303,11 @@ internal sealed class LogReplicator
         if (!entries.IsEmpty || peer.State == PeerState.Probe)
             peer.OnSent(lastIndex, slice.Bytes);
         LogPosition previousPosition = new(term, previousIndex);
-        _protocol.Send(ShouldOmitPayloadsFor(peer)
+        _protocol.Send(WitnessPolicy.HasCommittedRole(peer)
             ? _protocol.MessagePool.RentAppendRequest(peer.Id, _protocol.Term, previousPosition, _protocol.CommitIndex, WithoutPayloads(entries))
             : _protocol.MessagePool.RentAppendRequest(peer.Id, _protocol.Term, previousPosition, _protocol.CommitIndex, in slice));
         peer.SentCommitIndex = LogIndex.Max(peer.SentCommitIndex, LogIndex.Min(lastIndex, _protocol.CommitIndex));
     }
-
-    // Whether a peer is sent entries without payloads. It must be a witness in the committed configuration too, because an uncommitted change can be
-    // rolled back, and the peer may then need the data. Trace: witness_not_admitted.
-    private bool ShouldOmitPayloadsFor(PeerProgress peer) =>
-        peer.IsWitness && _protocol.Configurations.ConfigurationAt(_protocol.CommitIndex).IsWitness(peer.Id);
 
     private void SendHeartbeat(PeerProgress peer, long round, bool quiesce = false)
     {

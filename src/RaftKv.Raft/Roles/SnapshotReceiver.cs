@@ -24,8 +24,10 @@ internal sealed class SnapshotReceiver(Protocol protocol)
         if (!isSameOffer)
         {
             (_senderId, _snapshotPositionMin, _receivedBytes) = (offer.From, offer.AtLeast, 0);
-            // Use the committed configuration. An uncommitted change can be rolled back, and this member would then lack the data.
-            bool isWitness = protocol.Configurations.ConfigurationAt(protocol.CommitIndex).IsWitness(protocol.Self);
+            // Use only committed configurations. An uncommitted change can be rolled back, and this member would then lack the data. The offer's
+            // configuration may mean an earlier member with the same ID, unless it records this disk.
+            bool isWitness = protocol.Configurations.ConfigurationAt(protocol.CommitIndex).IsWitness(protocol.Self)
+                || (offer.Configuration.IsWitness(protocol.Self) && IsThisDisk(offer.Configuration.IncarnationOf(protocol.Self)));
             protocol.Outbox.Add(new SnapshotOrder(offer.From, offer.AtLeast, isWitness) { Configuration = offer.Configuration });
         }
         SendReport(failed: false);
@@ -56,6 +58,8 @@ internal sealed class SnapshotReceiver(Protocol protocol)
     }
 
     public void Reset() => (_senderId, _snapshotPositionMin, _receivedBytes) = (NodeId.None, default, 0);
+
+    private bool IsThisDisk(long incarnation) => incarnation != 0 && incarnation == protocol.Options.Incarnation;
 
     private void Acknowledge(NodeId leader, LogIndex matchIndex) =>
         protocol.Outbox.SendAfterPersist(protocol.MessagePool.RentAppendResponse(leader, protocol.Term, matchIndex));

@@ -41,6 +41,46 @@ internal readonly struct WitnessReplicationPolicy(Protocol protocol, LogReplicat
         }
     }
 
+    /// <summary>
+    /// Whether a peer is a witness in the committed configuration too. Only then does it get entries without payloads, because an uncommitted change
+    /// can be rolled back, and the peer may then need the data. Trace: witness_not_admitted.
+    /// </summary>
+    public bool HasCommittedRole(PeerProgress peer) => peer.IsWitness && CommittedConfiguration.IsWitness(peer.Id);
+
+    /// <summary>Whether a new witness gets neither entries nor a snapshot, because the other voters can commit its addition without it.</summary>
+    public bool WithholdsLogFrom(PeerProgress peer)
+    {
+        if (!peer.IsWitness || HasCommittedRole(peer))
+            return false;
+        List<Ballot> ballots = [new(protocol.Self, Granted: true)];
+        foreach (PeerProgress other in replicator.Peers)
+            ballots.Add(new Ballot(other.Id, !other.DownDetector.IsDown && (!other.IsWitness || HasCommittedRole(other))));
+        return !protocol.Configuration.IsVoter(peer.Id) || JointQuorum.VoteResult(protocol.Configuration, [.. ballots]) == VoteResult.Won;
+    }
+
+    /// <summary>Whether a peer that needs a snapshot is offered the entry of the committed configuration, in place of the log's base.</summary>
+    /// <remarks>
+    /// A witness of release 0.10 fetches the state nevertheless. That fails if no command follows the entry, so it is then offered the base.
+    /// </remarks>
+    public bool MaySkipState(PeerProgress peer) => HasCommittedRole(peer) && protocol.Options.Incarnation != 0 && !peer.HasFailedToFetchState;
+
+    /// <summary>
+    /// Returns the committed configuration with the witness's disk identity, from which the witness learns that it needs no state. Returns null
+    /// while its disk is unknown or not admitted, because any other disk would fetch the state.
+    /// </summary>
+    public Configuration? ProveRole(PeerProgress witness)
+    {
+        bool isDiskKnown = witness.Incarnation != 0 && protocol.CurrentTick - witness.LastContactTick < protocol.Options.ElectionTicks;
+        if (!isDiskKnown || !CommittedConfiguration.Admits(witness.Id, witness.Incarnation))
+            return null;
+        // The entry that records a new witness's disk may need that witness's vote, so the offer cannot wait for it.
+        MutableConfiguration draft = new(CommittedConfiguration);
+        draft.SetIncarnation(witness.Id, witness.Incarnation);
+        return draft.ToConfiguration(CommittedConfiguration.AutoLeave);
+    }
+
+    private Configuration CommittedConfiguration => protocol.Configurations.ConfigurationAt(protocol.CommitIndex);
+
     private LogIndex LastSendableIndexFor(ReadOnlySpan<NodeId> voters)
     {
         // The leader never counts as down. If its disk stalls, it transfers leadership instead.

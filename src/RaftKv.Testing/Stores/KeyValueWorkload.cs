@@ -223,7 +223,7 @@ public sealed class KeyValueWorkload : Workload
         SplittableRandom recoveryRandom = Cluster.Random.Fork("forced clusters");
         _survivors.ForEach(survivor => ForcedClusterChecker.Verify(survivor, lastRevision, recoveryRandom));
         ulong seed = Cluster.Options.Seed;
-        if (Cluster.Nodes[^1].IsWitness && WitnessStory.Run(seed) is { } witnessFailure)
+        if (Cluster.Nodes[^1].IsWitness && (WitnessStory.Run(seed) ?? WitnessDataStory.Run(seed)) is { } witnessFailure)
             return [witnessFailure];
         return _survivors.Count > 0 && (GrowthStory.Run(seed) ?? MistakenRestoreStory.Run(seed)) is { } failure ? [failure] : [];
     }

@@ -66,6 +66,12 @@ internal sealed class MemberFacts
 
     public bool IsWitness { get; set; }
 
+    /// <summary>Whether the member is a witness that has erased all data it has received. Null if its release keeps that data.</summary>
+    public bool? IsWitnessErased { get; set; }
+
+    /// <summary>Describes old data that the member's log cannot erase, or null.</summary>
+    public string? UnerasableData { get; set; }
+
     public bool IsRebuilding { get; set; }
 
     public bool IsRepairing { get; set; }

@@ -68,6 +68,8 @@ internal sealed class MemberFactsCollector(
             Fault = status.StopReason?.Message,
             HashProgress = Volatile.Read(ref _hashProgress),
             IsWitness = status.IsWitness,
+            IsWitnessErased = machine.Erasure.LogEraser?.IsWitnessErased,
+            UnerasableData = machine.Erasure.LogEraser?.UnerasableDataDescription,
             IsRebuilding = status.IsRebuilding,
             IsRepairing = status.IsRepairing,
             Health = status.Health is { } health

@@ -70,6 +70,14 @@ public sealed class StoreDiagnostics
     /// <summary>Adds a function that returns the keys of refused live settings. It must be fast and must not throw.</summary>
     internal void AddRefusedSettings(Func<IReadOnlyList<string>> getKeys) => _factsCollector.RefusedSettingSources.Enqueue(getKeys);
 
+    /// <summary>Returns the facts of the members that respond in time. Members that the leader reports as absent are not awaited.</summary>
+    internal Task<List<MemberFacts>> QueryAsync(NodeId[] members, CancellationToken cancellationToken)
+    {
+        RaftNodeStatus status = _node.Status;
+        NodeId[] expectedMembers = [.. members.Where(member => member == status.NodeId || status.Health?.Absent.Contains(member) != true)];
+        return DiagnosticsExchange.QueryAsync(members, expectedMembers, 0, QueryTimeout, cancellationToken);
+    }
+
     private static string SerializeWithoutKeys(ClusterFacts facts)
     {
         foreach (MemberFacts report in facts.Answers)
@@ -89,8 +97,7 @@ public sealed class StoreDiagnostics
                 .. members.OrderBy(static member => !member.Votes).Select(static member => new NodeId(member.Id)).Prepend(status.NodeId).Distinct()
                     .Take(MemberFactsCollector.ListedItemsMax),
             ];
-            NodeId[] expectedMembers = [.. membersToQuery.Where(member => member == status.NodeId || status.Health?.Absent.Contains(member) != true)];
-            reports = await DiagnosticsExchange.QueryAsync(membersToQuery, expectedMembers, 0, QueryTimeout, cancellationToken).InPlace();
+            reports = await QueryAsync(membersToQuery, cancellationToken).InPlace();
             if (withHashes)
                 await AddHashesAsync(reports, cancellationToken).InPlace();
         }

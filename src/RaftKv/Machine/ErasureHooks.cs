@@ -5,7 +5,7 @@ using RaftKv.Raft;
 namespace RaftKv.Machine;
 
 /// <summary>Connects an erasure's workers to the applied commands and to the node's log.</summary>
-internal sealed class ErasureHooks(AttestationCursor attestationCursor) : IStoreErasure
+internal sealed class ErasureHooks(AttestationCursor attestationCursor, Action discardState) : IStoreErasure
 {
     /// <summary>
     /// Raised after <see cref="AppliedMetadata.ErasureRecord"/> or a member's report may have changed. Handlers must only schedule work.
@@ -22,6 +22,8 @@ internal sealed class ErasureHooks(AttestationCursor attestationCursor) : IStore
     public ILogEraser? LogEraser { get; private set; }
 
     public void AttachLogEraser(ILogEraser logEraser) => LogEraser = logEraser;
+
+    public void DiscardState() => discardState();
 
     public byte[]? CreateMemberRemovalCommand(NodeId member, string? address, int format) =>
         MachineFormat.HasRecords(format)

@@ -21,9 +21,18 @@ internal sealed class IdleTrackingSnapshotReceiver(IMachineReceiver receiver) : 
         {
             if (!_isIdle)
                 return false;
+            Discard();
+            return true;
+        }
+    }
+
+    /// <summary>Closes the transfer's file. If the transfer resumes after all, it fails.</summary>
+    public void Discard()
+    {
+        lock (_lock)
+        {
             _isDiscarded = true;
             receiver.Dispose();
-            return true;
         }
     }
 

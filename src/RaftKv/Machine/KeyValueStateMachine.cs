@@ -63,8 +63,8 @@ public sealed class KeyValueStateMachine
         _options = options;
         StoreFile = new StoreFileOwner(options, LoadCachedState);
         Integrity = new StoreIntegrity(StoreFile);
-        Snapshots = new StoreSnapshotTransfers(StoreFile, InstallSnapshot);
-        Erasure = new ErasureHooks(Integrity.AttestationCursor);
+        Snapshots = new StoreSnapshotTransfers(StoreFile, restore => ReplaceStore(restore.Complete));
+        Erasure = new ErasureHooks(Integrity.AttestationCursor, DiscardState);
         RevisionSignal = new RevisionSignal(wakesWatchesInline);
         WaiterTaskOptions = wakesWatchesInline ? TaskCreationOptions.None : TaskCreationOptions.RunContinuationsAsynchronously;
     }
@@ -352,9 +352,16 @@ public sealed class KeyValueStateMachine
         StoreFile.Dispose();
     }
 
-    private void InstallSnapshot(StoreRestore restore)
+    private void DiscardState()
     {
-        StoreFile.ReplaceStore(restore, beforeReadersResume: Metadata.MarkRecordsChanged);
+        Snapshots.Receiver?.Discard();
+        Integrity.AttestationCursor.NextSliceStart = [];
+        ReplaceStore(() => StoreFile.Directory.DeleteMatchingDurably(static name => name.StartsWith(MvccStore.FileName, StringComparison.Ordinal)));
+    }
+
+    private void ReplaceStore(Action replaceFile)
+    {
+        StoreFile.ReplaceStore(replaceFile, beforeReadersResume: Metadata.MarkRecordsChanged);
         RevisionSignal.PublishStoreReplaced(Store.Revision);
         Erasure.PublishStoreReplaced();
     }

@@ -116,8 +116,8 @@ internal sealed class StoreFileOwner(MvccOptions options, Action<MvccStore> load
         }
     }
 
-    /// <summary>Replaces the store with a verified copy of another member's store, while no read is running.</summary>
-    public void ReplaceStore(StoreRestore restore, Action beforeReadersResume)
+    /// <summary>Closes the store, lets the caller replace or delete its file, and opens it again, while no read is running.</summary>
+    public void ReplaceStore(Action replaceFile, Action beforeReadersResume)
     {
         // Wait for the readers before taking the lock, because one of them may be about to write a checkpoint.
         ReaderGate.PauseAndDrain();
@@ -126,7 +126,7 @@ internal sealed class StoreFileOwner(MvccOptions options, Action<MvccStore> load
             lock (_storeReplacementLock)
             {
                 Store.Dispose();
-                restore.Complete();
+                replaceFile();
                 MvccStore received = LoadOrDispose(MvccStore.OpenUnguarded(Directory, options));
                 received.PausesMaintenanceOnDamage = Store.PausesMaintenanceOnDamage;
                 _store = received;

@@ -10,8 +10,8 @@ public sealed class AutopilotMembershipPolicyTests
     private const long Replace = 100;
     private const long Remove = 1000;
 
-    // One word per member, numbered from 1; the first is the leader. V is a voter and L a learner, followed by the state, and by the zone and ordinal
-    // after colons.
+    // One word per member, numbered from 1; the first is the leader. V is a voter, W a witness and L a learner, followed by the state, and by the
+    // zone and ordinal after colons.
     [Theory]
     [InlineData(3, "V V V L", "")]
     [InlineData(3, "V V Vabsent L", "")]
@@ -77,6 +77,18 @@ public sealed class AutopilotMembershipPolicyTests
         Assert.Equal(expected, string.Join(' ', steps));
         Assert.True(decision is null || decision.Description.Contains(", because ", StringComparison.Ordinal));
     }
+
+    [Theory]
+    [InlineData(3, "V V Wdead L", "+4 x3")]
+    [InlineData(3, "V V Whung L", "+4 x3")]
+    [InlineData(3, "V V V Wdead", "x4")]
+    [InlineData(3, "V V Wabsent L", "")]
+    [InlineData(3, "V V Wstopping L", "")]
+    [InlineData(3, "V V Wgone", "")]
+    [InlineData(3, "V V V W", "-2")]
+    [InlineData(3, "V V W W", "")]
+    public void A_witness_is_removed_only_when_it_has_failed_and_never_outnumbers_the_data_voters(int wanted, string members, string expected) =>
+        The_most_urgent_step_is_taken(wanted, members, expected);
 
     [Fact]
     public void No_step_lowers_the_fault_tolerance_and_the_steps_terminate_for_any_members()
@@ -148,7 +160,8 @@ public sealed class AutopilotMembershipPolicyTests
     {
         string[] parts = word.Split(':');
         string state = parts[0][1..];
-        return new MemberHealth(new NodeId(at + 1), word[0] == 'V' ? MemberKind.Voter : MemberKind.Learner)
+        MemberKind kind = word[0] switch { 'V' => MemberKind.Voter, 'W' => MemberKind.Witness, _ => MemberKind.Learner };
+        return new MemberHealth(new NodeId(at + 1), kind)
         {
             IsLeader = at == 0,
             UnreachableTicks = state switch { "absent" => Replace - 1, "dead" => Replace, "gone" => Remove, _ => 0 },

@@ -166,6 +166,8 @@ public sealed class SharedLogTests : IDisposable
 
         public void AttachLogEraser(ILogEraser logEraser) => Log = logEraser;
 
+        public void DiscardState() => throw new InvalidOperationException("This group has no witness.");
+
         public IMachineSnapshot OpenSnapshot(int activeFormat) => throw new NotSupportedException("A sole member sends no snapshots.");
 
         public byte[]? CreateMemberRemovalCommand(NodeId member, string? address, int format) => null;

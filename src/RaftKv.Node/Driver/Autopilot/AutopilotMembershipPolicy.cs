@@ -7,7 +7,10 @@ namespace RaftKv.Node.Driver;
 /// Assigns roles as replicas come and go. A pure function from the leader's view of the members to at most one step. No step lowers the fault
 /// tolerance or takes the number of voters below the target. Safety depends on Raft alone, so a wrong view cannot lose data.
 /// </summary>
-/// <remarks>Witnesses, and learners that the core is about to promote, are left alone until they have been unreachable for a long time.</remarks>
+/// <remarks>
+/// Learners that the core is about to promote are left alone until they have been unreachable for a long time. A witness cannot become a learner, so
+/// it is removed where a voter would be demoted.
+/// </remarks>
 internal static class AutopilotMembershipPolicy
 {
     /// <summary>Returns the most urgent step, or null if nothing is to be done.</summary>
@@ -63,13 +66,13 @@ internal static class AutopilotMembershipPolicy
         !QuorumLossDiagnosis.IsQuorumLost(members.Count(member => member.HasVote), members.Count(member => member.HasVote && isAvailable(member)));
 
     // Replaces a voter that is dead, cannot write or is stopping. A stopping voter may return soon, so the other failed voters are replaced first.
-    // The leader is replaced last.
+    // The leader is replaced last. A removal is final, so a witness is not replaced just because it is stopping.
     private static MembershipDecision? ReplaceFailedVoter(IReadOnlyList<MemberHealth> members, AutopilotSettings settings)
     {
         bool hasSurplusVoters = members.Count(member => member.HasVote) > settings.TargetVoterCount;
         IEnumerable<MemberHealth> failedVoters = members
-            .Where(member => member.Kind == MemberKind.Voter
-                && (member.IsStopping || member.UnreachableTicks >= settings.ReplaceAfterTicks || member.BehindTicks >= settings.ReplaceAfterTicks))
+            .Where(member => member is { Kind: MemberKind.Voter, IsStopping: true }
+                || (member.HasVote && Math.Max(member.UnreachableTicks, member.BehindTicks) >= settings.ReplaceAfterTicks))
             .OrderBy(member => member.IsLeader).ThenBy(member => member.IsStopping);
         foreach (MemberHealth voter in failedVoters)
         {
@@ -90,6 +93,8 @@ internal static class AutopilotMembershipPolicy
             string reason = voter.IsStopping ? "it is shutting down"
                 : voter.IsUnreachable ? "it has been unreachable for longer than ReplaceVoterAfter"
                 : "it has lagged behind the log for longer than ReplaceVoterAfter (check its disk)";
+            if (voter.Kind == MemberKind.Witness)
+                return RemoveWitness(voter, successor, reason);
             return successor is null
                 ? new($"Member {voter.Id} becomes a learner, because {reason} and there are surplus voters.") { MembersToDemote = [voter.Id] }
                 : SwapVoter(voter, successor, reason);
@@ -120,11 +125,12 @@ internal static class AutopilotMembershipPolicy
     }
 
     // Demotes a surplus voter, but only if the number of voters is even. With an odd number that would lower the fault tolerance, so the demotion
-    // waits until a voter stops or dies.
+    // waits until a voter stops or dies. The voters with data must remain a majority, or witnesses could outnumber the only copy.
     private static MembershipDecision? DemoteSurplusVoter(IReadOnlyList<MemberHealth> members, AutopilotSettings settings)
     {
         int voterCount = members.Count(member => member.HasVote);
-        if (voterCount <= settings.TargetVoterCount || voterCount % 2 != 0)
+        int witnessCount = members.Count(member => member.Kind == MemberKind.Witness);
+        if (voterCount <= settings.TargetVoterCount || voterCount % 2 != 0 || 2 * witnessCount >= voterCount - 1)
             return null;
         MemberHealth? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false })
             .OrderBy(member => member.IsHealthy).ThenByDescending(member => CountVotersInZone(members, member.Zone)).FirstOrDefault();
@@ -247,6 +253,13 @@ internal static class AutopilotMembershipPolicy
 
     private static int CountVotersInZone(IReadOnlyList<MemberHealth> members, string? zone) =>
         members.Count(member => member.HasVote && member.Zone == zone);
+
+    private static MembershipDecision RemoveWitness(MemberHealth witness, MemberHealth? successor, string reason) =>
+        new($"Removing witness {witness.Id}{(successor is null ? "" : $" and promoting member {successor.Id}")}, because {reason}.")
+        {
+            MembersToPromote = successor is null ? [] : [successor.Id],
+            MembersToRemove = [witness.Id],
+        };
 
     private static MembershipDecision SwapVoter(MemberHealth voter, MemberHealth successor, string reason) =>
         new($"Member {voter.Id} hands its vote to member {successor.Id}, because {reason}.")

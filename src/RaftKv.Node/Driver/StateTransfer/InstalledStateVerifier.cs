@@ -13,7 +13,7 @@ internal static class InstalledStateVerifier
     public static RaftKvException? DistrustIfMisplaced(
         DriverContext context, MachineInstalledInput installed, LogPosition snapshot, Configuration members, NodeId sender)
     {
-        // A new witness fetches a whole snapshot, because it does not know its role yet. It never uses that state.
+        // A witness may fetch a whole snapshot before it knows that its role is committed. It never uses that state.
         if (members.IsWitness(context.Options.Self))
             return null;
         if (installed.Applied is not { } applied || (applied.Index == snapshot.Index && installed.Durable.Index == snapshot.Index))

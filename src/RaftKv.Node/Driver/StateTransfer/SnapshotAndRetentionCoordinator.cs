@@ -13,6 +13,7 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
     private readonly LogRetentionPolicy _retention = new(context.Options, initialStatus, () => context.Core.Status.Peers);
     private readonly SnapshotInstaller _installer = new(context);
     private readonly AppliedIndexAnnouncer _appliedIndexAnnouncer = new(context.Transport, context.Options.Group);
+    private Configuration _configuration = initialStatus.Configuration;
 
     /// <summary>Whether a snapshot is being installed, so that the core is paused.</summary>
     public bool IsInstalling => _installer.IsInstalling;
@@ -34,12 +35,13 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
     public void OnApplying(ReadOnlySpan<Entry> entries) => _retention.OnApplying(entries);
 
     /// <summary>Called when a new configuration takes effect.</summary>
-    public void SetConfiguration(Configuration configuration) => _retention.SetConfiguration(configuration);
+    public void SetConfiguration(Configuration configuration) => _retention.SetConfiguration(_configuration = configuration);
 
     public void Tick()
     {
         DriverState driverState = context.State;
         _appliedIndexAnnouncer.Tick(driverState.CurrentTick, _retention.DurablyAppliedIndex(driverState.AppliedIndex));
+        TickWitnessEraser();
         // The log is the next start's evidence of a gap. A witness's base records its role instead.
         if (context.HasDataGap && !context.Core.ConfigurationAt(driverState.AppliedIndex).IsWitness(context.Options.Self))
             return;
@@ -101,6 +103,15 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
 
     /// <summary>Abandons any fetch in progress.</summary>
     public void AbandonSnapshotFetch() => _installer.AbandonFetch();
+
+    // An applied configuration is committed. The latest one must agree, because the member may have been added again as a full member.
+    private void TickWitnessEraser()
+    {
+        RaftCore core = context.Core;
+        bool mayErase = context.DataGap is { WasWitness: true } gap && !_installer.IsFetching
+            && gap.RecordsAsWitness(core.ConfigurationAt(context.State.AppliedIndex)) && gap.RecordsAsWitness(_configuration);
+        context.Options.Erasure.WitnessEraser?.Tick(mayErase, core);
+    }
 
     private void HandleSnapshotOpened(StateOpenedInput openedSnapshot)
     {

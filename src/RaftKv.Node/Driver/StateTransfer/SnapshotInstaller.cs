@@ -36,6 +36,9 @@ internal sealed class SnapshotInstaller(DriverContext context)
     /// <summary>Whether a snapshot is being installed, so that the core is paused.</summary>
     public bool IsInstalling { get; private set; }
 
+    /// <summary>Whether a snapshot is being fetched.</summary>
+    public bool IsFetching => _isFetching;
+
     public void HandleFetchRequest(SnapshotOrder request)
     {
         if (IsInstalling)
@@ -49,12 +52,14 @@ internal sealed class SnapshotInstaller(DriverContext context)
         if (request.WithoutState)
         {
             // A witness stores only log positions, so there is nothing to fetch.
+            AbandonFetch();
             BeginInstall(request.AtLeast, request.Configuration, hasState: false);
             return;
         }
-        if (!_isFetching && context.Options.DiskSpace.IsWaitingForSnapshotSpace?.Invoke() == true)
+        IWitnessDataEraser? witnessEraser = context.Options.Erasure.WitnessEraser;
+        if (!_isFetching && (context.Options.DiskSpace.IsWaitingForSnapshotSpace?.Invoke() == true || witnessEraser is { IsDiscardingState: true }))
         {
-            // The state machine has reported the cause. The leader repeats its offer with each heartbeat.
+            // The state machine reports a lack of space itself. The leader repeats its offer with each heartbeat.
             _core.SnapshotFailed();
             return;
         }
@@ -66,6 +71,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
             // The source is too slow, and only the leader keeps the log for its own transfer.
             _fetchFailureCount++;
         }
+        witnessEraser?.BeforeStoringData();
         (_isFetching, _currentFetch) = (true, (request.From, LogIndex.Zero));
         if (context.ApplySink.Receive(++_fetchId) is { } sink)
         {

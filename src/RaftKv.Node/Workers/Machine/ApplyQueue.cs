@@ -130,6 +130,23 @@ internal sealed class ApplyQueue : IApplySink
         return completion.Task;
     }
 
+    /// <summary>Empties the state machine between two batches. A failure stops the group, as in an installation.</summary>
+    public Task DiscardStateAsync(Action discard)
+    {
+        TaskCompletionSource completion = new();
+        RunBetweenBatches(() =>
+        {
+            lock (_checkpointLock)
+            {
+                _digestWorker?.DiscardSliceBeforeInstall();
+                RunUnderSnapshotInstallLock(discard);
+                _positions = ReadPositions(_machine.Applied, _appliedCommandBytes);
+            }
+            completion.SetResult();
+        });
+        return completion.Task;
+    }
+
     /// <summary>Whether the commands since the last checkpoint are larger than that checkpoint. It does not call the state machine.</summary>
     /// <param name="assumedCheckpointBytes">The size of a checkpoint whose state machine reports none.</param>
     public bool HasOutgrownCheckpoint(long assumedCheckpointBytes)

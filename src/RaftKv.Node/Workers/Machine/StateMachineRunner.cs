@@ -106,6 +106,10 @@ internal sealed class StateMachineRunner
     /// <inheritdoc cref="ApplyQueue.CheckpointAsync"/>
     public Task CheckpointAsync() => _applyQueue.CheckpointAsync();
 
+    /// <summary>Empties the key-value store. The files of other state machines can be deleted only while they are closed.</summary>
+    public Task DiscardStoreAsync() =>
+        _machine is IStoreStateMachine store ? _applyQueue.DiscardStateAsync(store.Erasure.DiscardState) : Task.CompletedTask;
+
     /// <inheritdoc cref="IHostedGroup.OpenSnapshotAsync"/>
     public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition minimumPosition) =>
         _snapshotProvider?.OpenAsync(minimumPosition) ?? Task.FromResult<ISnapshotReader?>(null);

@@ -45,7 +45,7 @@ internal sealed class BootstrapRestoreRunner(
     /// <exception cref="RaftKvException">This member is the leader and cannot restore the backup, or it has stopped.</exception>
     public Task EnsureRestoredAsync()
     {
-        if (IsRestorePending(out _) || machine.RestoreGate.IsClosed)
+        if (MustWait(out _))
             return _jobRunner.Run(RunAsync);
         WarnIfRestoreIsIgnored();
         return Task.CompletedTask;
@@ -53,10 +53,17 @@ internal sealed class BootstrapRestoreRunner(
 
     private static RaftKvException CreateEarlyWriteError() => BackupCatalog.CreateRestoreError(RestoreGate.FailedMessage);
 
+    // A witness never gets the restored state.
+    private bool MustWait(out BackupLoadProgress? progress)
+    {
+        progress = null;
+        return !node.Status.IsWitness && (IsRestorePending(out progress) || machine.RestoreGate.IsClosed);
+    }
+
     // Does not warn in a cluster that was restored, where the setting may stay in place.
     private void WarnIfRestoreIsIgnored()
     {
-        if (options.Restore is not null && !IsRestorePending(out _, out long revision) && !WasRestored())
+        if (options.Restore is not null && !node.Status.IsWitness && !IsRestorePending(out _, out long revision) && !WasRestored())
             BackupLog.RestoreIgnored(StoreLogMessages.CreateLogger(options), node.Status.NodeId, revision);
     }
 
@@ -102,7 +109,7 @@ internal sealed class BootstrapRestoreRunner(
         try
         {
             // The gate opens just after the last piece can be read. Wait for that too, so that the first request is not refused.
-            while (IsRestorePending(out BackupLoadProgress? progress) || machine.RestoreGate.IsClosed)
+            while (MustWait(out BackupLoadProgress? progress))
             {
                 if (node.Status.StopReason is { } stopReason)
                     throw stopReason;
