@@ -9,7 +9,7 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Cli.Settings;
 using RaftKv.Etcd;
 using RaftKv.Etcd.Calls;
-using RaftKv.Etcd.Http;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Listening;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Users;

@@ -11,6 +11,7 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Cli.Logs;
 using RaftKv.Cli.Settings;
 using RaftKv.Etcd;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Http;
 using RaftKv.Etcd.Listening;
 

@@ -7,7 +7,6 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Gateway;
-using RaftKv.Etcd.Http;
 using RaftKv.Etcd.Memory;
 
 namespace RaftKv.Etcd.Calls;

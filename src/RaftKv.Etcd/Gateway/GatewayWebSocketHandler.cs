@@ -3,7 +3,6 @@ using System.IO.Pipelines;
 using System.Net.WebSockets;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
-using RaftKv.Etcd.Users;
 
 namespace RaftKv.Etcd.Gateway;
 

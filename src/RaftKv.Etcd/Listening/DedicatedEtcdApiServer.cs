@@ -11,7 +11,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using RaftKv.Etcd.Http;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Users;
 using RaftKv.Hosting;
 

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using RaftKv.Audit;
-using RaftKv.Etcd.Http;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Wire.Stored;
 
 namespace RaftKv.Etcd.Users;

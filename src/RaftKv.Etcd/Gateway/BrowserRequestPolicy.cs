@@ -1,7 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.Net.Http.Headers;
 
-namespace RaftKv.Etcd.Http;
+namespace RaftKv.Etcd.Gateway;
 
 /// <summary>Decides which web pages may use the API. A page can send requests to every address that its browser reaches, also to loopback.</summary>
 internal sealed class BrowserRequestPolicy(EtcdApiOptions options, IServiceProvider services)

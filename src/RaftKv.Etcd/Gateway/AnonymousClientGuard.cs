@@ -1,8 +1,7 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
-using RaftKv.Etcd.Gateway;
 
-namespace RaftKv.Etcd.Users;
+namespace RaftKv.Etcd.Gateway;
 
 /// <summary>
 /// While authentication is disabled, denies anonymous calls on the connections that have this feature. The listener's address decides which those
