@@ -22,6 +22,12 @@ internal sealed class LinkTrial(NodeId leader, LinkDatagram.TrialRequest request
     // A leader whose links carry so much that the deadline is shorter is overloaded, and the trial would measure only the scheduler.
     private static readonly TimeSpan DeadlineMin = TimeSpan.FromMilliseconds(10);
 
+    // Admission control keeps the queues of mere overload far shorter. A link this late has not carried most of the bytes that were sent on it, so
+    // a successor need not match them.
+    private const int StalledSpeedupMax = 12;
+    private static readonly TimeSpan StalledDelayMin = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan StalledDeadlineMax = TimeSpan.FromSeconds(1);
+
     private readonly Dictionary<NodeId, (int Sent, int Received)> _chunksByPeer = [];
 
     public long Number => request.Trial;
@@ -36,6 +42,8 @@ internal sealed class LinkTrial(NodeId leader, LinkDatagram.TrialRequest request
         // A larger load is represented by a part of it, with the same part of the time.
         double chunks = (double)roundTrip.Bytes / ChunkBytes;
         TimeSpan deadline = roundTrip.Delay / SpeedupMin / Math.Max(1, chunks / ChunksMax);
+        if (roundTrip.Delay >= StalledDelayMin)
+            deadline = TimeSpan.FromTicks(Math.Max(deadline.Ticks, Math.Min(roundTrip.Delay.Ticks / StalledSpeedupMax, StalledDeadlineMax.Ticks)));
         int chunksPerPeer = Math.Max(ChunksPerPeerMin, (int)Math.Ceiling(Math.Min(chunks, ChunksMax) / (peers.Count - 1)));
         return deadline < DeadlineMin ? null : new LinkDatagram.TrialRequest(number, chunksPerPeer, deadline, peers);
     }
