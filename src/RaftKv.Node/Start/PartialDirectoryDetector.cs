@@ -16,11 +16,13 @@ internal static class PartialDirectoryDetector
         if (root is not OsDirectory || LostLogGuard.WasLogCreated(root))
             return false;
         string logPath = Path.Combine(root.Path, LogDirectory.DefaultFolderName);
-        // A first start creates this folder before the identity.
-        if (root.Exists(IdentityFile.FileName))
-            return !PathProbe.DirectoryExists(logPath);
         using IStorageDirectory logFolder = OsDirectory.OpenReadOnly(logPath);
-        return !WalInspector.HasLog(logFolder) && (StateFileLocator.IsStateInFolder(root, default) || HasUsedStore(root));
+        if (WalInspector.HasLog(logFolder))
+            return false;
+        // A first start creates the log's folder, the identity, the log and the state's folder, in this order.
+        return root.Exists(IdentityFile.FileName)
+            ? !PathProbe.DirectoryExists(logPath) || PathProbe.DirectoryExists(StateFileLocator.FolderPath(root, default))
+            : StateFileLocator.IsStateInFolder(root, default) || HasUsedStore(root);
     }
 
     private static bool HasUsedStore(IStorageDirectory root)
