@@ -8,6 +8,6 @@ public sealed class MirrorView
     /// <summary>The store revision of this snapshot.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>The key-value pairs, by their keys as UTF-8 text.</summary>
+    /// <summary>The key-value pairs, by <see cref="KeyValue.KeyText"/>.</summary>
     public required IImmutableDictionary<string, KeyValue> Items { get; init; }
 }

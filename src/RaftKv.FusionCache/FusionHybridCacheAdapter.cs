@@ -7,7 +7,8 @@ namespace RaftKv.Caching;
 /// Implements <see cref="HybridCache"/> on FusionCache. FusionCache's own adapter differs from Microsoft's implementation in many details, which
 /// HybridCacheComparisonTests covers.
 /// </summary>
-internal sealed class FusionHybridCacheAdapter(IFusionCache cache, CacheTagEntryInitializer tagInitializer, HybridCacheEntryPolicy policy)
+internal sealed class FusionHybridCacheAdapter(
+    IFusionCache cache, CacheTagEntryInitializer tagInitializer, HybridCacheEntryPolicy policy, CacheValueSerializer serializer)
     : HybridCache, IDisposable
 {
     private static readonly FusionCacheEntryOptions RemoveOnAllReplicasOptions =
@@ -51,12 +52,26 @@ internal sealed class FusionHybridCacheAdapter(IFusionCache cache, CacheTagEntry
         IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
     {
         if (typeof(TState).DeclaringType != typeof(HybridCache))
-            return GetOrRunFactoryAsync(key, state, factory, options, tags, cancellationToken);
+            return GetOrCreateValueAsync(key, state, factory, options, tags, cancellationToken);
         TwoStepCacheFill fill = new(cache, key, tags);
-        ValueTask<T> valueTask = GetOrRunFactoryAsync(key, (state, factory), fill.RunFactoryAsync, options, tags, cancellationToken);
+        ValueTask<T> valueTask = GetOrCreateValueAsync(key, (state, factory), fill.RunFactoryAsync, options, tags, cancellationToken);
         _currentFill.Value = fill;
         return valueTask;
     }
+
+    private ValueTask<T> GetOrCreateValueAsync<TState, T>(
+        string key, TState state, Func<TState, CancellationToken, ValueTask<T>> factory, HybridCacheEntryOptions? options,
+        IEnumerable<string>? tags, CancellationToken cancellationToken) => CacheValueSerializer.IsImmutable<T>()
+            ? GetOrRunFactoryAsync(key, state, factory, options, tags, cancellationToken)
+            : GetOrCreateCopyAsync(key, state, factory, options, tags, cancellationToken);
+
+    // The caller whose factory has run gets a copy too, because the factory may keep its result.
+    private async ValueTask<T> GetOrCreateCopyAsync<TState, T>(
+        string key, TState state, Func<TState, CancellationToken, ValueTask<T>> factory, HybridCacheEntryOptions? options,
+        IEnumerable<string>? tags, CancellationToken cancellationToken) => serializer.Thaw(await GetOrRunFactoryAsync(
+            key, (state, factory, serializer),
+            static async (call, token) => call.serializer.Freeze(await call.factory(call.state, token).ConfigureAwait(false)),
+            options, tags, cancellationToken).ConfigureAwait(false));
 
     private async ValueTask<T> GetOrRunFactoryAsync<TState, T>(
         string key, TState state, Func<TState, CancellationToken, ValueTask<T>> factory, HybridCacheEntryOptions? options,
@@ -124,15 +139,16 @@ internal sealed class FusionHybridCacheAdapter(IFusionCache cache, CacheTagEntry
         if (!policy.AcceptsKey<T>(key) || fill is { IsOutdated: true })
             return;
         bool fitsInCache = true;
-        await cache.SetAsync(
-            key, value, entryOptions => fitsInCache = policy.TryApplyOptions(entryOptions, options, value), tags,
-            CancellationToken.None).ConfigureAwait(false);
+        await (CacheValueSerializer.IsImmutable<T>() ? SetLocallyAsync(value) : SetLocallyAsync(serializer.Freeze(value))).ConfigureAwait(false);
         // A miss has changed no data, so the other replicas keep their copies.
         if (fill is not null)
             return;
         Task invalidationTask = cache.RemoveAsync(
             key, fitsInCache ? RemoveOnOtherReplicasOptions : RemoveOnAllReplicasOptions, CancellationToken.None).AsTask();
         await WaitForInvalidationAsync(invalidationTask, cancellationToken).ConfigureAwait(false);
+
+        ValueTask SetLocallyAsync<TEntry>(TEntry entry) => cache.SetAsync(
+            key, entry, entryOptions => fitsInCache = policy.TryApplyOptions(entryOptions, options, entry), tags, CancellationToken.None);
     }
 
     public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default) =>

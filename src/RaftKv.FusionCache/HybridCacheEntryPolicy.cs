@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
@@ -9,18 +8,18 @@ using ZiggyCreatures.Caching.Fusion;
 namespace RaftKv.Caching;
 
 /// <summary>Applies the options of Microsoft's <see cref="HybridCache"/> to FusionCache's entries: expiration, flags and size limits.</summary>
-/// <param name="services">Provides the options and the serializers.</param>
+/// <param name="services">Provides the options.</param>
+/// <param name="serializer">Measures immutable values.</param>
 /// <param name="hasSizeLimit">Whether the memory cache needs the size of each entry.</param>
 /// <param name="logger">Reports values that are not cached.</param>
-internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, bool hasSizeLimit, ILogger logger)
+internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, CacheValueSerializer serializer, bool hasSizeLimit, ILogger logger)
 {
-    // Null unless the application configures HybridCacheOptions. Applying the default limits would make every cache serialize its values.
+    // Null unless the application configures HybridCacheOptions. Applying the default limits would serialize immutable values too.
     private readonly HybridCacheOptions? _hybridOptions =
         services.GetServices<IConfigureOptions<HybridCacheOptions>>().Any() || services.GetServices<IPostConfigureOptions<HybridCacheOptions>>().Any()
             ? services.GetRequiredService<IOptions<HybridCacheOptions>>().Value
             : null;
 
-    private readonly ConcurrentDictionary<Type, object?> _serializers = new();
     private readonly ConcurrentDictionary<(Type, string), bool> _loggedRefusals = new();
 
     public HybridCacheEntryFlags FlagsOf(HybridCacheEntryOptions? options) =>
@@ -52,11 +51,10 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
     {
         if (!hasSizeLimit && _hybridOptions is null)
             return true;
-        ArrayBufferWriter<byte> serializedValue = new();
+        int size;
         try
         {
-            if (value is not null)
-                SerializerOf<T>().Serialize(value, serializedValue);
+            size = value is SerializedValue serialized ? serialized.Bytes?.Length ?? 0 : value is null ? 0 : serializer.Serialize(value).Length;
         }
         catch (Exception failure)
         {
@@ -64,23 +62,15 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
             return !hasSizeLimit
                 || LogOnceAndRefuseCaching<T>("its size is needed for SizeLimit, but it cannot be serialized. Add a serializer for it", failure);
         }
-        entryOptions.Size = serializedValue.WrittenCount;
-        return !(serializedValue.WrittenCount > _hybridOptions?.MaximumPayloadBytes)
+        entryOptions.Size = size;
+        return !(size > _hybridOptions?.MaximumPayloadBytes)
             || LogOnceAndRefuseCaching<T>("it is larger than MaximumPayloadBytes");
     }
-
-    private IHybridCacheSerializer<T> SerializerOf<T>() => (IHybridCacheSerializer<T>?)_serializers.GetOrAdd(
-        typeof(T),
-        _ => services.GetService<IHybridCacheSerializer<T>>()
-            ?? services.GetServices<IHybridCacheSerializerFactory>().Reverse()
-                .Select(static factory => factory.TryCreateSerializer(out IHybridCacheSerializer<T>? createdSerializer) ? createdSerializer : null)
-                .FirstOrDefault(static createdSerializer => createdSerializer is not null))
-        ?? throw new InvalidOperationException($"No serializer is registered for {typeof(T)}.");
 
     private bool LogOnceAndRefuseCaching<T>(string reason, Exception? cause = null)
     {
         if (_loggedRefusals.TryAdd((typeof(T), reason), true))
-            LogRefused(logger, typeof(T), reason, cause);
+            LogRefused(logger, typeof(T).BaseType == typeof(SerializedValue) ? typeof(T).GenericTypeArguments[0] : typeof(T), reason, cause);
         return false;
     }
 }

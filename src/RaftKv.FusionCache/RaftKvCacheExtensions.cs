@@ -26,6 +26,7 @@ public static class RaftKvCacheExtensions
     /// Values stay in each replica's memory, and are not shared. To add a distributed cache as a second level, use
     /// <see cref="WithRaftKvBackplane"/> instead. The application's <see cref="HybridCacheOptions"/> and
     /// <see cref="MemoryCacheOptions.SizeLimit"/> apply. An expiration in <see cref="HybridCacheOptions"/> overrides FusionCache's duration.
+    /// Each caller gets its own copy of a mutable value.
     /// </remarks>
     public static RaftKvBuilder AddHybridCache(
         this RaftKvBuilder builder, Action<FusionCacheOptions>? configure = null, string prefix = DefaultPrefix)
@@ -41,8 +42,9 @@ public static class RaftKvCacheExtensions
                 hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
             FusionCache cache = new(options, keyTrackingCache, new GuardedLogger<FusionCache>(provider), new CacheKeyLocker());
             attachBackplane(provider, cache, options, keyTrackingCache);
-            return new FusionHybridCacheAdapter(
-                cache, new CacheTagEntryInitializer(cache, options), new HybridCacheEntryPolicy(provider, hasSizeLimit, LoggerOf(provider)));
+            CacheValueSerializer serializer = new(provider);
+            HybridCacheEntryPolicy policy = new(provider, serializer, hasSizeLimit, LoggerOf(provider));
+            return new FusionHybridCacheAdapter(cache, new CacheTagEntryInitializer(cache, options), policy, serializer);
         });
         // Adds Microsoft's options, memory cache and serializers. It keeps the HybridCache that is already registered.
         builder.Services.AddHybridCache();

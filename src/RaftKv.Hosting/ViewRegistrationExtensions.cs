@@ -20,7 +20,8 @@ public static class ViewRegistrationExtensions
     /// <remarks>
     /// Inject <see cref="PrefixView{T}"/>, with the prefix as the service key. The first view of each type is also registered without a key. The view
     /// loads in the background, and waits while the cluster is unavailable. Until it has loaded, <see cref="PrefixView{T}.Current"/> throws, its
-    /// other methods wait, and the health check <c>raftkv-view-PREFIX</c> with the tag <c>ready</c> is unhealthy.
+    /// other methods wait, and the health check <c>raftkv-view-PREFIX</c> with the tag <c>ready</c> is unhealthy. It is degraded while a
+    /// value cannot be deserialized.
     /// </remarks>
     /// <exception cref="ArgumentException">The prefix is empty, or the application already has a view of it.</exception>
     public static RaftKvBuilder AddView<T>(this RaftKvBuilder builder, string prefix, JsonTypeInfo<T> type)
@@ -34,7 +35,8 @@ public static class ViewRegistrationExtensions
         {
             throw new ArgumentException($"The application already has a view of '{prefix}'. Add each prefix only once.", nameof(prefix));
         }
-        services.AddKeyedSingleton(prefix, (provider, _) => PrefixView<T>.OpenInBackground(builder.GetStoreOrClient(provider), prefix, type));
+        services.AddKeyedSingleton(prefix, (provider, _) =>
+            PrefixView<T>.OpenInBackground(builder.GetStoreOrClient(provider), prefix, type, new GuardedLogger<KeyValueStore>(provider)));
         services.TryAddSingleton(ResolveView);
         services.AddSingleton<IHostedService>(provider => new ViewPreloadService(() => ResolveView(provider)));
         services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(

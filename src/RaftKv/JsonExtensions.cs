@@ -7,7 +7,7 @@ using RaftKv.Transactions;
 namespace RaftKv;
 
 /// <summary>
-/// Reads and writes JSON values with the source-generated contexts of System.Text.Json. It uses no reflection, and supports trimming.
+/// Reads and writes JSON values with the source-generated contexts of System.Text.Json. It supports trimming and native AOT.
 /// </summary>
 public static class JsonExtensions
 {
@@ -18,12 +18,13 @@ public static class JsonExtensions
     /// <param name="type">The JSON type information, from your <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.</param>
     /// <param name="options">Options for the put.</param>
     /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <exception cref="ArgumentException">The value would not be read back whole. The message names the member and the fix.</exception>
     public static ValueTask<PutResult> PutAsync<T>(
         this IKeyValueStore store, string key, T value, JsonTypeInfo<T> type, PutOptions? options = null,
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return store.PutAsync(KeyRange.ToUtf8(key), JsonSerializer.SerializeToUtf8Bytes(value, type), options, cancellationToken);
+        return store.PutAsync(KeyRange.ToUtf8(key), JsonValueSerializer.Serialize(value, type), options, cancellationToken);
     }
 
     /// <summary>Stores a value as JSON.</summary>
@@ -116,7 +117,8 @@ public static class JsonExtensions
         /// <param name="value">The value.</param>
         /// <param name="type">The JSON type information of the value.</param>
         /// <param name="options">Options for the put.</param>
+        /// <exception cref="ArgumentException">The value would not be read back whole. The message names the member and the fix.</exception>
         public static Operation Put<T>(string key, T value, JsonTypeInfo<T> type, PutOptions? options = null) =>
-            Operation.Put(KeyRange.ToUtf8(key), JsonSerializer.SerializeToUtf8Bytes(value, type), options);
+            Operation.Put(KeyRange.ToUtf8(key), JsonValueSerializer.Serialize(value, type), options);
     }
 }

@@ -78,26 +78,30 @@ internal sealed class StoreAgainstRelease : IMeasurement
         ]);
     }
 
+    /// <summary>Returns the rate of each operation for each side, and closes their stores.</summary>
+    public static async Task<double[][]> MeasureInTurnsAsync(int turns, params (IAsyncDisposable Store, Func<Task<double>>[] Rates)[] sides)
+    {
+        double[][] rates = [.. sides.Select(side => new double[side.Rates.Length])];
+        await using (sides[0].Store)
+        await using (sides[1].Store)
+        {
+            for (int operation = 0; operation < rates[0].Length; operation++)
+            {
+                for (int turn = 0; turn < 2 * turns; turn++)
+                    rates[turn % 2][operation] += await sides[turn % 2].Rates[operation]() / turns;
+            }
+        }
+        return rates;
+    }
+
     // Returns the rate of each operation, first for this build and then for the release.
     private static async Task<double[][]> CompareAsync(LibraryContext release, string directory, byte[][] values, bool isCached)
     {
         string folder = Path.Combine(directory, "speed");
-        (IAsyncDisposable Store, Func<Task<double>>[] Rates)[] sides =
-        [
-            await OpenAsync(Path.Combine(folder, "today"), values, isCached),
+        double[][] rates = await MeasureInTurnsAsync(
+            Turns, await OpenAsync(Path.Combine(folder, "today"), values, isCached),
             await release.Call<Task<(IAsyncDisposable, Func<Task<double>>[])>>(
-                typeof(StoreAgainstRelease), nameof(OpenAsync), Path.Combine(folder, "release"), values, isCached),
-        ];
-        double[][] rates = [new double[Operations.Length], new double[Operations.Length]];
-        await using (sides[0].Store)
-        await using (sides[1].Store)
-        {
-            for (int operation = 0; operation < Operations.Length; operation++)
-            {
-                for (int turn = 0; turn < 2 * Turns; turn++)
-                    rates[turn % 2][operation] += await sides[turn % 2].Rates[operation]() / Turns;
-            }
-        }
+                typeof(StoreAgainstRelease), nameof(OpenAsync), Path.Combine(folder, "release"), values, isCached));
         Directory.Delete(folder, recursive: true);
         return rates;
     }
@@ -111,7 +115,7 @@ internal sealed class StoreAgainstRelease : IMeasurement
         return [.. Enumerable.Range(0, DistinctValues).Select(_ => Value(random, size, isJson))];
     }
 
-    private static async Task<double> RateAsync<T>(int clients, Func<ValueTask<T>> request)
+    public static async Task<double> RateAsync<T>(int clients, Func<ValueTask<T>> request)
     {
         long start = Stopwatch.GetTimestamp();
         long[] counts = await Task.WhenAll(Enumerable.Range(0, clients).Select(_ => Task.Run(async () =>

@@ -127,7 +127,7 @@ internal sealed class QueueWorker<T>(
         string fault = "it is null.";
         try
         {
-            if ((value = JsonSerializer.Deserialize(JsonValueDeserializer.SkipByteOrderMark(item.Value.Span), itemTypeInfo)!) is not null)
+            if ((value = JsonValueDeserializer.Deserialize(item.Value, itemTypeInfo, out _)!) is not null)
                 return null;
         }
         catch (Exception failure)

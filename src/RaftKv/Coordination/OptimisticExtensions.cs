@@ -70,7 +70,7 @@ public static class OptimisticExtensions
         await hold.TransactAsync(WithResult(function), cancellationToken).InPlace();
     }
 
-    /// <summary>Updates one JSON value in an optimistic transaction. The key keeps its lease.</summary>
+    /// <summary>Updates one JSON value in an optimistic transaction. The key keeps its lease, and members that the type does not know.</summary>
     /// <param name="store">The store.</param>
     /// <param name="key">The key.</param>
     /// <param name="type">The JSON type information of the value.</param>
@@ -81,7 +81,8 @@ public static class OptimisticExtensions
     /// <param name="cancellationToken">Cancels the call. A commit that is in flight may still be applied.</param>
     /// <returns>The new value.</returns>
     /// <remarks>Concurrent updates of a key from one process share a flush. Each update still has its own revision and outcome.</remarks>
-    /// <exception cref="JsonException">The current value cannot be deserialized. It is unchanged.</exception>
+    /// <exception cref="JsonException">The current value cannot be deserialized, or its unknown members cannot be kept. It is unchanged.</exception>
+    /// <exception cref="ArgumentException">The value would not be read back whole. The message names the member and the fix.</exception>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the value was written.</exception>
     public static ValueTask<T?> UpdateAsync<T>(
         this IKeyValueStore store, string key, JsonTypeInfo<T> type, Func<T?, T?> update, CancellationToken cancellationToken = default)
@@ -98,8 +99,9 @@ public static class OptimisticExtensions
 
             byte[]? ComputeNewValue(KeyValue? pair)
             {
-                value = update(pair is null ? default : JsonValueDeserializer.Deserialize(pair, type));
-                return value is null ? null : JsonSerializer.SerializeToUtf8Bytes(value, type);
+                bool mayHaveUnknownMembers = false;
+                value = update(pair is null ? default : JsonValueDeserializer.Deserialize(pair, type, out mayHaveUnknownMembers));
+                return value is null ? null : JsonValueSerializer.SerializeUpdate(pair, mayHaveUnknownMembers, value, type);
             }
         }
     }

@@ -153,7 +153,7 @@ internal sealed class WatchedRangeCache<TCopy>(
         }
     }
 
-    private static (string, KeyValue?) ToChange(WatchEvent change) => (System.Text.Encoding.UTF8.GetString(change.Key.Span), change.Current);
+    private static (string, KeyValue?) ToChange(WatchEvent change) => (KeyTextDecoder.Decode(change.Key.Span), change.Current);
 
     private void ApplyAndPublish(TCopy? previous, IEnumerable<(string, KeyValue?)> changes, long revision)
     {

@@ -1,3 +1,7 @@
+using System.Buffers;
+using System.ComponentModel;
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.DependencyInjection;
@@ -173,11 +177,65 @@ public abstract class HybridCacheComparisonTests(bool isOurs) : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Only_Microsofts_cache_copies_mutable_values()
+    public async Task No_caller_sees_another_callers_change_of_a_mutable_value()
     {
-        await Cache.SetAsync<List<int>>("a", [1]);
+        List<int> original = [1];
+        TaskCompletionSource<List<int>> source = new();
+        Task<List<int>>[] calls =
+            [.. Enumerable.Range(0, 3).Select(_ => Cache.GetOrCreateAsync("made", _ => new ValueTask<List<int>>(source.Task)).AsTask())];
+        await Cache.SetAsync("set", original);
+        await Cache.SetAsync("bytes", new byte[] { 1 });
+        source.SetResult(original);
 
-        Assert.Equal(isOurs, ReferenceEquals(await PeekAsync<List<int>>("a"), await PeekAsync<List<int>>("a")));
+        List<int>[] results = [.. await Task.WhenAll(calls), (await PeekAsync<List<int>>("set"))!, original];
+        foreach (List<int> result in results)
+            result.Add(2);
+        (await PeekAsync<byte[]>("bytes"))![0] = 2;
+
+        Assert.All(results, result => Assert.Equal([1, 2], result));
+        Assert.Equal([1], await PeekAsync<List<int>>("set"));
+        Assert.Equal([1], await PeekAsync<List<int>>("made"));
+        Assert.Equal(1, (await PeekAsync<byte[]>("bytes"))![0]);
+    }
+
+    [Fact]
+    public async Task An_immutable_value_is_shared_and_a_tuple_is_copied_whole()
+    {
+        Frozen frozen = new(new object());
+        await Cache.SetAsync("frozen", frozen);
+        await Cache.SetAsync("tuple", ("tea", 4));
+        await Cache.SetAsync<List<int>?>("null", null);
+
+        Assert.Same(frozen, await PeekAsync<Frozen>("frozen"));
+        Assert.Equal(("tea", 4), await PeekAsync<(string, int)>("tuple"));
+        Assert.Null(await Cache.GetOrCreateAsync("null", _ => ValueTask.FromResult<List<int>?>([1])));
+    }
+
+    [Fact]
+    public async Task Only_Microsofts_cache_returns_a_copy_that_has_lost_a_member()
+    {
+        Exception?[] errors =
+        [
+            await Record.ExceptionAsync(async () => await Cache.SetAsync("a", new Wallet().Add(100))),
+            await Record.ExceptionAsync(async () => await Cache.GetOrCreateAsync("b", _ => ValueTask.FromResult(new Wallet().Add(100)))),
+        ];
+
+        Assert.Equal(isOurs ? null : 0, (await PeekAsync<Wallet>("a"))?.Cents);
+        Assert.All(errors, error => Assert.Matches(isOurs ? @"Wallet\.Cents .*AddSerializer.*ImmutableObject" : "^$", error?.Message ?? ""));
+    }
+
+    [Fact]
+    public async Task A_registered_serializer_or_registered_JSON_options_make_the_copy()
+    {
+        JsonSerializerOptions json = new() { NumberHandling = JsonNumberHandling.AllowNamedFloatingPointLiterals };
+        await StartAsync(services => services.AddHybridCache().AddSerializer(new WalletSerializer()).Services
+            .AddKeyedSingleton<JsonSerializerOptions>(typeof(IHybridCacheSerializer<>), json));
+
+        await Cache.SetAsync("wallet", new Wallet().Add(100));
+        await Cache.SetAsync("numbers", new[] { double.NaN });
+
+        Assert.Equal(100, (await PeekAsync<Wallet>("wallet"))!.Cents);
+        Assert.Equal(double.NaN, (await PeekAsync<double[]>("numbers"))![0]);
     }
 
     [Fact]
@@ -230,6 +288,27 @@ public abstract class HybridCacheComparisonTests(bool isOurs) : IAsyncLifetime
 
     private async Task<int> CountAsync(params string[] keys) =>
         (await Task.WhenAll(keys.Select(PeekAsync<string>))).Count(value => value is not null);
+
+    [ImmutableObject(true)]
+    private sealed record Frozen(object Content);
+
+    private sealed class Wallet
+    {
+        public long Cents { get; private set; }
+
+        public Wallet Add(long cents)
+        {
+            Cents += cents;
+            return this;
+        }
+    }
+
+    private sealed class WalletSerializer : IHybridCacheSerializer<Wallet>
+    {
+        public Wallet Deserialize(ReadOnlySequence<byte> source) => new Wallet().Add(BitConverter.ToInt64(source.ToArray()));
+
+        public void Serialize(Wallet value, IBufferWriter<byte> target) => target.Write(BitConverter.GetBytes(value.Cents));
+    }
 
     public sealed class Microsofts() : HybridCacheComparisonTests(isOurs: false);
 

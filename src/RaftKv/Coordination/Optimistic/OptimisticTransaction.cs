@@ -29,6 +29,9 @@ public sealed class OptimisticTransaction
     private readonly Dictionary<(string Range, bool KeysOnly), RangeResult> _prefetchedRanges = [];
     private readonly List<(KeyRange Keys, bool KeysOnly)> _readsFailedByCompaction = [];
     private Dictionary<string, Operation>? _preparedPuts;
+
+    // The reads that have met no unknown member, so that a put with the same contract need not look for any.
+    private HashSet<(KeyValue Pair, JsonTypeInfo Type)>? _fullyKnownReads;
     private Task<long>? _snapshotRevisionTask;
     private bool _hasFunctionReturned;
 
@@ -63,7 +66,15 @@ public sealed class OptimisticTransaction
     {
         ArgumentNullException.ThrowIfNull(type);
         // Resume on the thread pool instead of using InPlace, because JSON converters are the caller's code.
-        return await ReadAsync(key).ConfigureAwait(false) is { } pair ? JsonValueDeserializer.Deserialize(pair, type) : default;
+        if (await ReadAsync(key).ConfigureAwait(false) is not { } pair)
+            return default;
+        T? value = JsonValueDeserializer.Deserialize(pair, type, out bool mayHaveUnknownMembers);
+        if (!mayHaveUnknownMembers)
+        {
+            lock (_lock)
+                (_fullyKnownReads ??= []).Add((pair, type));
+        }
+        return value;
     }
 
     /// <summary>Reads a range in key order. Any insert, change or deletion in the range before the commit makes the function run again.</summary>
@@ -93,9 +104,23 @@ public sealed class OptimisticTransaction
     /// <param name="value">The value.</param>
     /// <param name="type">The JSON type information of the value.</param>
     /// <param name="options">Options for the put. Default null: a key that this transaction has read keeps its lease or time to live.</param>
+    /// <remarks>A key that this transaction has read, and not deleted since, keeps the members that the type does not know.</remarks>
+    /// <exception cref="ArgumentException">The value would not be read back whole. The message names the member and the fix.</exception>
+    /// <exception cref="JsonException">The unknown members of the value that was read cannot be kept.</exception>
     [OverloadResolutionPriority(-1)]
-    public void Put<T>(string key, T value, JsonTypeInfo<T> type, PutOptions? options = null) =>
-        BufferWrite(key, JsonSerializer.SerializeToUtf8Bytes(value, type), options);
+    public void Put<T>(string key, T value, JsonTypeInfo<T> type, PutOptions? options = null)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        KeyValue? previous;
+        bool isFullyKnown;
+        lock (_lock)
+        {
+            if (WasRead(key, out previous) && _writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) pendingWrite))
+                previous = pendingWrite.Value is null ? null : UncommittedPair(key, pendingWrite.Value);
+            isFullyKnown = previous is null || _fullyKnownReads?.Contains((previous, type)) == true;
+        }
+        BufferWrite(key, JsonValueSerializer.SerializeUpdate(previous, !isFullyKnown, value, type), options);
+    }
 
     /// <summary>Deletes a key, when the transaction commits.</summary>
     public void Delete(string key) => BufferWrite(key, null, null);
@@ -273,10 +298,13 @@ public sealed class OptimisticTransaction
         }
     }
 
+    private bool WasRead(string key, out KeyValue? observedPair) =>
+        _reads.TryGetValue(key, out observedPair) || (observedPair = _rangeReads.FindPairReadWithValue(key)) is not null
+        || _keysReadAfterWrite.Contains(key);
+
     private PutOptions? InheritedOptions(string key)
     {
-        if (!_reads.TryGetValue(key, out KeyValue? observedPair) && (observedPair = _rangeReads.FindPairReadWithValue(key)) is null
-            && !_keysReadAfterWrite.Contains(key))
+        if (!WasRead(key, out KeyValue? observedPair))
             return null;
         return _writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) pendingWrite)
             ? pendingWrite.Options

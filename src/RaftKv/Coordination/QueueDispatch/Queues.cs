@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
-using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using RaftKv.Transactions;
 
@@ -61,7 +60,7 @@ public sealed class Queues
     [OverloadResolutionPriority(-1)]
     public ValueTask EnqueueAsync<T>(
         string name, T value, JsonTypeInfo<T> type, TimeSpan delay = default, CancellationToken cancellationToken = default) =>
-        EnqueueAsync(name, JsonSerializer.SerializeToUtf8Bytes(value, type), delay, cancellationToken);
+        EnqueueAsync(name, JsonValueSerializer.Serialize(value, type), delay, cancellationToken);
 
     /// <summary>Adds an item when an optimistic transaction commits. This never causes a conflict.</summary>
     /// <param name="transaction">A transaction on the same store.</param>
@@ -87,7 +86,7 @@ public sealed class Queues
     public ValueTask EnqueueAsync<T>(
         OptimisticTransaction transaction, string name, T value, JsonTypeInfo<T> type, TimeSpan delay = default,
         CancellationToken cancellationToken = default) =>
-        EnqueueAsync(transaction, name, JsonSerializer.SerializeToUtf8Bytes(value, type), delay, cancellationToken);
+        EnqueueAsync(transaction, name, JsonValueSerializer.Serialize(value, type), delay, cancellationToken);
 
     /// <summary>Creates an operation that adds an item, for a <see cref="Transaction"/> with other writes. The call itself writes nothing.</summary>
     /// <param name="name">The queue's name.</param>
@@ -111,7 +110,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<Operation> PrepareEnqueueAsync<T>(
         string name, T value, JsonTypeInfo<T> type, TimeSpan delay = default, CancellationToken cancellationToken = default) =>
-        PrepareEnqueueAsync(name, JsonSerializer.SerializeToUtf8Bytes(value, type), delay, cancellationToken);
+        PrepareEnqueueAsync(name, JsonValueSerializer.Serialize(value, type), delay, cancellationToken);
 
     /// <summary>Adds an item that is due after a delay or at a date, and returns its ID.</summary>
     /// <param name="name">The queue's name.</param>
@@ -135,7 +134,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask<string> ScheduleAsync<T>(
         string name, T value, JsonTypeInfo<T> type, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
-        ScheduleAsync(name, JsonSerializer.SerializeToUtf8Bytes(value, type), due, cancellationToken);
+        ScheduleAsync(name, JsonValueSerializer.Serialize(value, type), due, cancellationToken);
 
     /// <summary>Schedules an item when an optimistic transaction commits. This never causes a conflict.</summary>
     /// <param name="transaction">A transaction on the same store.</param>
@@ -162,7 +161,7 @@ public sealed class Queues
     public ValueTask<string> ScheduleAsync<T>(
         OptimisticTransaction transaction, string name, T value, JsonTypeInfo<T> type, QueueDueTime? due = null,
         CancellationToken cancellationToken = default) =>
-        ScheduleAsync(transaction, name, JsonSerializer.SerializeToUtf8Bytes(value, type), due, cancellationToken);
+        ScheduleAsync(transaction, name, JsonValueSerializer.Serialize(value, type), due, cancellationToken);
 
     /// <summary>Creates an operation that schedules an item, for a <see cref="Transaction"/> with other writes.</summary>
     /// <param name="name">The queue's name.</param>
@@ -185,7 +184,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<(string Id, Operation Operation)> PrepareScheduleAsync<T>(
         string name, T value, JsonTypeInfo<T> type, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
-        PrepareScheduleAsync(name, JsonSerializer.SerializeToUtf8Bytes(value, type), due, cancellationToken);
+        PrepareScheduleAsync(name, JsonValueSerializer.Serialize(value, type), due, cancellationToken);
 
     /// <summary>Deletes an item in any state. A consumer that holds the item loses it, and cannot complete it.</summary>
     /// <param name="name">The queue's name.</param>

@@ -1,5 +1,7 @@
 using System.Runtime.CompilerServices;
+using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Microsoft.Extensions.Logging;
 
 namespace RaftKv.Coordination;
 
@@ -11,15 +13,17 @@ public sealed class PrefixView<T> : IAsyncDisposable
 {
     private readonly WatchedRangeCache<PrefixSnapshot<T>> _rangeCache;
     private readonly string _prefix;
+    private readonly ILogger _logger;
 
-    private PrefixView(IKeyValueStore store, string prefix, JsonTypeInfo<T> type)
+    private PrefixView(IKeyValueStore store, string prefix, JsonTypeInfo<T> type, ILogger logger)
     {
-        _prefix = prefix;
+        (_prefix, _logger) = (prefix, logger);
+        ViewItems<T> noItems = new(type);
         _rangeCache = new(
             store,
             KeyRange.Prefix(prefix),
-            (previous, changes, revision) =>
-                PrefixSnapshot<T>.ApplyChanges(previous, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
+            (previous, changes, revision) => PrefixSnapshot<T>.ApplyChanges(
+                previous, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, noItems, LogUnreadable),
             StoreEnvironment.TimeProviderOf(store),
             nameof(PrefixView<>));
     }
@@ -37,6 +41,9 @@ public sealed class PrefixView<T> : IAsyncDisposable
     internal Exception? UnavailableReason => _rangeCache.WatchEndReason ?? (_rangeCache.IsLoaded ? null : new RaftKvException(
         $"The view of '{_prefix}' has not loaded yet. To wait for it, call WaitAsync(0). {_rangeCache.RetriedFailureMessage}".TrimEnd(),
         WriteOutcome.NotApplied) { Error = RaftKvError.NotOpen });
+
+    /// <summary>The keys whose values are missing from the latest snapshot, because they cannot be deserialized.</summary>
+    internal string[] UnreadableKeys => [.. _rangeCache.Current.Unreadable.Keys.Select(name => _prefix + name)];
 
     /// <summary>Yields the current values, and then the values after each change. Changes in quick succession may be combined.</summary>
     /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>
@@ -67,15 +74,25 @@ public sealed class PrefixView<T> : IAsyncDisposable
     internal static async Task<PrefixView<T>> OpenAsync(
         IKeyValueStore store, string prefix, JsonTypeInfo<T> type, CancellationToken cancellationToken)
     {
-        PrefixView<T> view = new(store, prefix, type);
+        PrefixView<T> view = new(store, prefix, type, StoreEnvironment.LoggerOf(store));
         await view._rangeCache.StartAsync(cancellationToken).InPlace();
         return view;
     }
 
-    internal static PrefixView<T> OpenInBackground(IKeyValueStore store, string prefix, JsonTypeInfo<T> type)
+    internal static PrefixView<T> OpenInBackground(IKeyValueStore store, string prefix, JsonTypeInfo<T> type, ILogger logger)
     {
-        PrefixView<T> view = new(store, prefix, type);
+        PrefixView<T> view = new(store, prefix, type, logger);
         view._rangeCache.StartInBackground();
         return view;
+    }
+
+    private void LogUnreadable(string name, Exception error)
+    {
+        // A reload after a compaction finds the same values again.
+        if (_rangeCache.IsLoaded && _rangeCache.Current.Unreadable.ContainsKey(name))
+            return;
+        // The messages of other exceptions may quote the value.
+        string reason = error is JsonException ? error.Message : $"Deserializing it throws {error.GetType().Name}.";
+        CoordinationLog.ViewValueUnreadable(_logger, _prefix, _prefix + name, reason);
     }
 }

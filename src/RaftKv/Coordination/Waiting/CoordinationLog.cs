@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Log messages of elections, locks and the service registry. Event IDs are unique across the library, and are never reused.</summary>
+/// <summary>Log messages of elections, locks, views and the service registry. Event IDs are unique across the library, and never reused.</summary>
 internal static partial class CoordinationLog
 {
     [LoggerMessage(350, LogLevel.Information, "{Candidate} is the leader of {Election}, with fencing token {FencingToken}")]
@@ -22,6 +22,9 @@ internal static partial class CoordinationLog
 
     [LoggerMessage(355, LogLevel.Warning, "This instance of {Service} is not registered, and has stopped trying: {Reason}")]
     public static partial void RegistrationEnded(ILogger logger, string service, string reason);
+
+    [LoggerMessage(358, LogLevel.Warning, "The view of '{Prefix}' lacks the key '{Key}' until its value is corrected. {Reason}")]
+    public static partial void ViewValueUnreadable(ILogger logger, string prefix, string key, string reason);
 
     [LoggerMessage(379, LogLevel.Warning, "The store's decorator {Decorator} has thrown. Further exceptions are not logged for a minute")]
     public static partial void DecoratorFailed(ILogger logger, string decorator, Exception failure);

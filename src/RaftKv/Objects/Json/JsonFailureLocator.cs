@@ -25,7 +25,7 @@ internal static class JsonFailureLocator
             typeInfo = derivedTypeInfo;
         foreach (JsonPropertyInfo property in typeInfo.Properties.Where(static property => property.Get is not null))
         {
-            (string memberPath, object? memberValue) = ($"{path}.{TypeLayout.ClrMemberNameOf(property)}", null);
+            (string memberPath, object? memberValue) = ($"{path}.{JsonMembers.ClrMemberNameOf(property)}", null);
             if (CatchException(() => memberValue = property.Get!(value)) is { } getterException)
                 return $"The getter of {memberPath} throws {getterException.GetType().Name}. Mark a computed property [JsonIgnore], "
                     + "or make it a method.";

@@ -55,10 +55,10 @@ internal sealed class ObjectJsonContract<TState>
             ([.. commandTypes], commandTypes.DistinctBy(static entry => entry.TypeInfo.Type).ToDictionary(static entry => entry.TypeInfo.Type));
         JsonTypeInfo[] rootTypeInfos = [StateTypeInfo, .. commandTypes.Select(static command => command.TypeInfo)];
         JsonRoundTripValidator.ThrowIfMembersLost(rootTypeInfos);
-        JsonTypeInfo[] reachableTypeInfos = [.. JsonRoundTripValidator.ReachableTypes(rootTypeInfos).Select(static entry => entry.Info)];
+        JsonTypeInfo[] reachableTypeInfos = [.. JsonMembers.ReachableTypes(rootTypeInfos).Select(static entry => entry.Info)];
         defaultValueOmitter.IsDisabled = reachableTypeInfos.Any(
             static declaringTypeInfo => declaringTypeInfo.Properties.Any(
-                property => JsonRoundTripValidator.IsPopulatedInPlace(property, declaringTypeInfo)
+                property => JsonMembers.IsPopulatedInPlace(property, declaringTypeInfo)
             && declaringTypeInfo.Options.TryGetTypeInfo(property.PropertyType, out JsonTypeInfo? propertyTypeInfo)
             && propertyTypeInfo.Kind == JsonTypeInfoKind.Object));
         Schema = new ObjectSchemaBuilder(optionsWithEmptyValues, defaultValueOmitter).Build(

@@ -68,7 +68,7 @@ internal sealed class ObjectSchemaBuilder(JsonSerializerOptions options, JsonDef
 
     private JsonShape CreateMemberShape(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo, Type[] ancestors)
     {
-        if (!JsonRoundTripValidator.SurvivesRoundTrip(property, declaringTypeInfo))
+        if (!JsonMembers.SurvivesRoundTrip(property, declaringTypeInfo))
             return new JsonShape { IsComputed = true };
         JsonShape shape = CreateShape(property.PropertyType, declaringTypeInfo, ancestors, property.CustomConverter);
         shape.IsRequired = property.IsRequired;

@@ -51,14 +51,14 @@ internal sealed class StateFingerprint
         {
             if (original.Types.Except(other.Types).FirstOrDefault() is { } lostType && other.Types.Except(original.Types).Any())
             {
-                return $"{original.Path} holds a {JsonRoundTripValidator.NameWithoutArity(lostType)}, which JSON would deserialize as a "
-                    + $"{JsonRoundTripValidator.NameWithoutArity(other.Types.Except(original.Types).First())}. "
+                return $"{original.Path} holds a {JsonMembers.NameWithoutArity(lostType)}, which JSON would deserialize as a "
+                    + $"{JsonMembers.NameWithoutArity(other.Types.Except(original.Types).First())}. "
                     + "Declare the member with the type that it holds.";
             }
         }
         FieldSummary deepestDifference = FindDifferingFields(copy)[^1].Own;
         return DescribeLostComparers(copy) ?? $"A JSON round trip would change the value of {deepestDifference.Path}. "
-            + (deepestDifference.Types.Any(JsonRoundTripValidator.IsStack)
+            + (deepestDifference.Types.Any(JsonMembers.IsStack)
                 ? "JSON reverses a stack: use a List<T>."
                 : "Store the value in a public property with get and set of an ordinary class, and check any converter, setter or "
                     + "initializer that changes it. Mark a cache [JsonIgnore].");

@@ -26,28 +26,28 @@ internal sealed class TypeLayout
     public TypeLayout(object sampleInstance, JsonSerializerOptions options)
     {
         Type type = Type = sampleInstance.GetType();
-        Type? collectionBaseType = FindCollectionBaseType(type);
+        Type? collectionBaseType = JsonMembers.FindCollectionBaseType(type);
         // .NET types are hashed by value. They may cache computed results in fields, so the fields of equal values could differ.
         IsFrameworkValue = collectionBaseType is null && !type.IsGenericType && type.Namespace?.Split('.')[0] == nameof(System)
             && (type.IsValueType || sampleInstance.ToString() != type.ToString());
-        FieldInfo[] fields = IsFrameworkValue ? [] : [.. JsonRoundTripValidator.GetNonIgnoredFields(type, collectionBaseType)];
+        FieldInfo[] fields = IsFrameworkValue ? [] : [.. JsonMembers.GetNonIgnoredFields(type, collectionBaseType)];
         bool isImmutable = collectionBaseType is null
             ? type.IsValueType || IsFrameworkValue || (fields.All(static field => field.IsInitOnly) && HasValueEquality(type))
             : collectionBaseType.Namespace is "System.Collections.Immutable" or "System.Collections.Frozen";
         HasReferenceIdentity = !isImmutable || sampleInstance is System.Text.Json.Nodes.JsonNode;
         Fields = [.. fields.Select(
             field =>
-                new FieldAccessor(JsonRoundTripValidator.PropertyNameOf(field.Name), field.GetValue, IsReadOnlyType(field.FieldType, isImmutable)))];
+                new FieldAccessor(JsonMembers.PropertyNameOf(field.Name), field.GetValue, IsReadOnlyType(field.FieldType, isImmutable)))];
         if (!RuntimeFeature.IsDynamicCodeSupported && !IsFrameworkValue && options.TryGetTypeInfo(type, out JsonTypeInfo? info))
         {
             Fields =
             [
                 .. Fields,
                 .. info.Properties.Where(
-                    property => JsonRoundTripValidator.SurvivesRoundTrip(property, info)
-                        && !Fields.Any(accessor => accessor.Name == ClrMemberNameOf(property)))
-                    .Select(
-                        property => new FieldAccessor(ClrMemberNameOf(property), property.Get!, IsReadOnlyType(property.PropertyType, isImmutable))),
+                    property => JsonMembers.SurvivesRoundTrip(property, info)
+                        && !Fields.Any(accessor => accessor.Name == JsonMembers.ClrMemberNameOf(property)))
+                    .Select(property => new FieldAccessor(
+                        JsonMembers.ClrMemberNameOf(property), property.Get!, IsReadOnlyType(property.PropertyType, isImmutable))),
             ];
             HasReferenceIdentity &= fields.Length > 0 || collectionBaseType is not null || !HasValueEquality(type);
         }
@@ -81,20 +81,6 @@ internal sealed class TypeLayout
     public bool IsPlainListOrArray { get; }
 
     public bool HasReadOnlyItems { get; }
-
-    /// <summary>Returns the nearest class in the hierarchy that is a .NET or compiler-generated collection, or null if there is none.</summary>
-    public static Type? FindCollectionBaseType(Type? type)
-    {
-        while (type is not null && !(type.IsAssignableTo(typeof(IEnumerable)) && (type.IsArray
-            || type.Name.StartsWith("<>z__", StringComparison.Ordinal)
-            || type.Namespace?.StartsWith("System.Collections", StringComparison.Ordinal) == true)))
-        {
-            type = type.BaseType;
-        }
-        return type;
-    }
-
-    public static string ClrMemberNameOf(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
 
     /// <summary>Whether the collection is a default <see cref="ImmutableArray{T}"/>, which cannot be enumerated.</summary>
     public bool IsDefaultImmutableArray(object instance) => _isImmutableArray && instance.Equals(RuntimeHelpers.GetUninitializedObject(Type));

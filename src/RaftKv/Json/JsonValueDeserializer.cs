@@ -4,15 +4,18 @@ using System.Text.Unicode;
 
 namespace RaftKv;
 
-/// <summary>Deserializes JSON values.</summary>
+/// <summary>Deserializes the values of all typed reads.</summary>
 internal static class JsonValueDeserializer
 {
     /// <exception cref="JsonException">The value is not valid JSON for the type. The message includes the key.</exception>
-    public static T? Deserialize<T>(KeyValue pair, JsonTypeInfo<T> typeInfo)
+    public static T? Deserialize<T>(KeyValue pair, JsonTypeInfo<T> typeInfo) => Deserialize(pair, typeInfo, out _);
+
+    /// <inheritdoc cref="Deserialize{T}(KeyValue, JsonTypeInfo{T})"/>
+    public static T? Deserialize<T>(KeyValue pair, JsonTypeInfo<T> typeInfo, out bool mayHaveUnknownMembers)
     {
         try
         {
-            return JsonSerializer.Deserialize(SkipByteOrderMark(pair.Value.Span), typeInfo);
+            return Deserialize(pair.Value, typeInfo, out mayHaveUnknownMembers);
         }
         catch (JsonException) when (LockKeyMatcher.Matches(pair))
         {
@@ -26,13 +29,38 @@ internal static class JsonValueDeserializer
         }
     }
 
+    /// <exception cref="JsonException">The value is not valid JSON for the type. Show it only through <see cref="DescribeFault"/>.</exception>
+    public static T? Deserialize<T>(ReadOnlyMemory<byte> value, JsonTypeInfo<T> typeInfo, out bool mayHaveUnknownMembers)
+    {
+        ArgumentNullException.ThrowIfNull(typeInfo);
+        ReadOnlyMemory<byte> json = SkipByteOrderMark(value);
+        mayHaveUnknownMembers = true;
+        byte[]? corrected;
+        try
+        {
+            T? result = UnknownMemberDetector.Deserialize(json.Span, typeInfo, out SkippedMembers skipped);
+            mayHaveUnknownMembers = skipped != SkippedMembers.None;
+            if (!skipped.HasFlag(SkippedMembers.OtherCasing) || (corrected = JsonCasingCorrector.Correct(json, typeInfo)) is null)
+                return result;
+        }
+        catch (Exception failure) when (failure is not (AmbiguousCasingException or OutOfMemoryException) && Utf8.IsValid(json.Span))
+        {
+            // A required member, a discriminator or an argument that a constructor validates may be present in another casing.
+            if ((corrected = JsonCasingCorrector.Correct(json, typeInfo)) is null)
+                throw;
+        }
+        return JsonSerializer.Deserialize(corrected, typeInfo);
+    }
+
     /// <summary>Some editors begin a file with this mark, and RFC 8259 lets a parser ignore it.</summary>
-    public static ReadOnlySpan<byte> SkipByteOrderMark(ReadOnlySpan<byte> value) => value is [0xEF, 0xBB, 0xBF, .. var rest] ? rest : value;
+    public static ReadOnlyMemory<byte> SkipByteOrderMark(ReadOnlyMemory<byte> value) => value[ByteOrderMarkLength(value.Span)..];
 
     /// <summary>Says why a stored value cannot be read. The serializer's message and path may quote a confidential value.</summary>
     public static string DescribeFault(JsonException error, ReadOnlySpan<byte> value, JsonTypeInfo typeInfo)
     {
-        value = SkipByteOrderMark(value);
+        if (error is AmbiguousCasingException)
+            return error.Message;
+        value = value[ByteOrderMarkLength(value)..];
         if (value.Trim(" \t\r\n"u8).IsEmpty)
             return "it is empty.";
         if (value is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..] or [> 0, 0, > 0, 0, ..] or [0, > 0, 0, > 0, ..])
@@ -53,6 +81,8 @@ internal static class JsonValueDeserializer
         bool IsMissing(JsonPropertyInfo known) => known.IsRequired && error.Message.Contains("missing required", StringComparison.Ordinal)
             && error.Message.Contains($"'{known.Name}'", StringComparison.Ordinal);
     }
+
+    private static int ByteOrderMarkLength(ReadOnlySpan<byte> value) => value is [0xEF, 0xBB, 0xBF, ..] ? 3 : 0;
 
     private static string DescribeExpectedValue(JsonPropertyInfo? property)
     {
