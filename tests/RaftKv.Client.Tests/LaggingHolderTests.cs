@@ -46,7 +46,8 @@ public sealed class LaggingHolderTests
                 await first.PutAsync("other", "", new PutOptions { Lease = key.Lease });
                 await first.DeleteAsync(KeyRange.Single("other"));
             }
-            await first.TransferLeadershipAsync(new NodeId(first.Status.Role == Role.Leader ? 2 : 1));
+            (KeyValueStore leader, KeyValueStore successor) = first.Status.Role == Role.Leader ? (first, second) : (second, first);
+            await leader.TransferLeadershipAsync(successor.Status.NodeId);
             await UntilTimeToLiveHasPassedAsync();
             Assert.All(holds, static hold => Assert.True(hold.IsHeld));
 

@@ -57,6 +57,7 @@ public sealed class MutantTests
 
     private static Func<string?>? Draw(Mutant mutant, ulong seed) =>
         mutant.Name.StartsWith("SlowLeader", StringComparison.Ordinal) ? () => SlowLeaderStory.Run(seed)
+        : mutant.Name.StartsWith("WitnessData", StringComparison.Ordinal) ? () => WitnessDataStory.Run(seed)
         : mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? () => RunSchedule(mutant, seed)
         : mutant.Project == "RaftKv.Etcd" ? () => RunDeadlines(seed)
         : mutant.Name.StartsWith("OnlyCopy", StringComparison.Ordinal) ? () => DamagedHistoryStory.Run(seed, Node.MemberKind.Learner)
@@ -68,7 +69,6 @@ public sealed class MutantTests
         : mutant.Name.StartsWith("Growth", StringComparison.Ordinal) ? () => GrowthStory.Run(seed)
         : mutant.Name.StartsWith("FormerWitness", StringComparison.Ordinal) ? () => WitnessStory.Run(seed)
         : mutant.Name.StartsWith("LogMove", StringComparison.Ordinal) ? () => LogMoveStory.Run(seed)
-        : mutant.Name.StartsWith("WitnessData", StringComparison.Ordinal) ? () => WitnessDataStory.Run(seed)
         : mutant.Name.StartsWith("BrokenHold", StringComparison.Ordinal) ? () => BrokenHoldStory.Run(seed)
         : mutant.Name.StartsWith("Origin", StringComparison.Ordinal) ? () => MistakenRestoreStory.Run(seed)
         : mutant.Name.StartsWith("MachineBackup", StringComparison.Ordinal) ? () => MachineBackupWorkload.Simulation.Run(seed).Failure
