@@ -66,7 +66,7 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner, ClientAdm
 
     public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default)
     {
-        Transactions.StoreRequestValidator.CheckRevocation(id);
+        TtlLeaseIdRange.CheckRevocation(id);
         using AdmittedCall call = await admission.AdmitWriteAsync(0, canGrowStore: false, keys: default, cancellationToken).InPlace();
         await callRunner.RunAsync(CallRetryKind.RetryableWrite, attempt => RevokeAsync(attempt, id, call), call).ConfigureAwait(false);
     }

@@ -41,7 +41,8 @@ internal sealed class StoreComponents
         Reader = new StoreReader(machine, node);
         Memory = options.DivideMemoryBudget();
         machine.ApplyOptions = CreateCommandApplyOptions();
-        HistoryLimitPolicy historyLimitPolicy = new(node, Reader, options);
+        HistoryLimitPolicy historyLimitPolicy = new(
+            node, Reader, options, () => node.ConcreteNode is { IsConfiguredInitialMember: true }, () => node.HasCreatedStoreWithDefaults);
         StoreSpaceMonitor spaceMonitor = new(node, machine, options.StoreBytesMax);
         _spaceGuard = new SpaceAndAlarmGuard(node, machine, spaceMonitor, historyLimitPolicy.CanDropHistoryForWrites);
         FormatActivationWaiter formats = new(node);

@@ -2,6 +2,7 @@ using RaftKv.Backups;
 using RaftKv.Commands;
 using RaftKv.Node;
 using RaftKv.Testing.Recovery;
+using RaftKv.Testing.Stores;
 using RaftKv.Testing.World;
 using RaftKv.Tests.Support;
 

@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using RaftKv.Node.Driver;
+using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 
@@ -10,7 +10,7 @@ namespace RaftKv.Node.Links;
 internal abstract record LinkDatagram
 {
     /// <summary>Shared with the reports of group 0, whether or not it exists. Earlier releases ignore the kinds that they do not know.</summary>
-    public static readonly GroupId Channel = ReportHeardInput.DatagramChannelOf(default);
+    public static readonly GroupId Channel = ReportChannel.Of(default);
 
     private enum Kind : byte
     {

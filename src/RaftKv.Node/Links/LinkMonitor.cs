@@ -1,6 +1,4 @@
-using RaftKv.Node.Driver;
 using RaftKv.Node.Transport;
-using RaftKv.Node.Workers;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;
@@ -21,7 +19,7 @@ internal sealed class LinkMonitor
     private const ulong LateTrialDistanceMax = 1 << 20;
 
     private readonly Lock _lock = new();
-    private readonly HostRuntime _host;
+    private readonly ILinkHost _host;
     private readonly TimeSpan _electionTimeout;
     private readonly LeaderLinkWatcher _watcher;
     private readonly Dictionary<NodeId, LinkTrial> _lastTrialByLeader = [];
@@ -30,13 +28,15 @@ internal sealed class LinkMonitor
     private readonly List<(NodeId To, LinkDatagram Datagram)> _outbox = [];
     private long _carriedBytes;
 
-    public LinkMonitor(HostRuntime host, long processInstanceId)
+    public LinkMonitor(ILinkHost host, NodeId self, int electionTicks, TimeSpan tickInterval, long processInstanceId)
     {
-        (_host, _electionTimeout) = (host, host.Options.TickInterval * host.Options.ElectionTicks);
-        _watcher = new LeaderLinkWatcher(Self, host.Options.ElectionTicks, _electionTimeout, processInstanceId);
+        _host = host;
+        Self = self;
+        _electionTimeout = tickInterval * electionTicks;
+        _watcher = new LeaderLinkWatcher(self, electionTicks, _electionTimeout, processInstanceId);
     }
 
-    private NodeId Self => _host.Options.NodeId;
+    private NodeId Self { get; }
 
     private TimeSpan Now => _host.Clock.GetElapsedTime(startingTimestamp: 0);
 
@@ -85,7 +85,7 @@ internal sealed class LinkMonitor
             fasterLinks = _watcher.Tick(Now, Traffic, _outbox);
         SendOutbox();
         if (fasterLinks is not null)
-            _host.Loop.PostToAll(new FasterLinksInput(fasterLinks));
+            _host.PostFasterLinks(fasterLinks);
     }
 
     public void Receive(NodeId from, ReadOnlySpan<byte> bytes)
@@ -97,16 +97,16 @@ internal sealed class LinkMonitor
                 break;
             case LinkDatagram.TrialRequest request when TryBeginTrial(from, request) is { } trial:
                 // The trial takes the way of an entry, so a voter with a slow or hanging disk does not pass it.
-                _host.LogWriteWorker.Enqueue(() => SendFirstChunks(trial));
+                _host.RunAfterLogWrites(() => SendFirstChunks(trial));
                 break;
             case LinkDatagram.TrialChunk { WaitsForDisk: true } chunk:
-                _host.LogWriteWorker.Enqueue(() => Send(from, new LinkDatagram.TrialChunkReceipt(chunk.Trial)));
+                _host.RunAfterLogWrites(() => Send(from, new LinkDatagram.TrialChunkReceipt(chunk.Trial)));
                 break;
             case LinkDatagram.TrialChunk chunk:
                 Send(from, new LinkDatagram.TrialChunkReceipt(chunk.Trial));
                 break;
             case LinkDatagram.TimeoutNowCopy { Message: var message } when message.From == from:
-                _host.Loop.PostUrgentCopies([message]);
+                _host.PostUrgentCopy(message);
                 break;
             case { } response:
                 HandleResponse(from, response);

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Storage.Disk;

@@ -1,3 +1,4 @@
+using RaftKv.Node.Persistence;
 using RaftKv.Storage.Disk;
 
 namespace RaftKv.Node.Start;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;

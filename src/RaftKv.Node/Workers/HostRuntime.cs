@@ -12,13 +12,14 @@ using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
+using RaftKv.Raft.Messages;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Workers;
 
 /// <summary>The resources that all groups of a process share: the directory, the log, threads, the loop, connections and the clock.</summary>
-internal sealed class HostRuntime : IHostMetricsSource
+internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
 {
     private static readonly TimeSpan DiskSpaceCheckInterval = TimeSpan.FromSeconds(0.5);
 
@@ -71,7 +72,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         Peers = new PeerRegistry(options.NodeId, options.Members);
         _conflictReporter = new ClusterConflictReporter(options.NodeId, options.ClusterId, logger, _clock, () => GetDataAgeAndRevision(createdAt));
         long processInstanceId = Scheduler.NextRandom() | 1;
-        Links = new LinkMonitor(this, processInstanceId);
+        Links = new LinkMonitor(this, options.NodeId, options.ElectionTicks, options.TickInterval, processInstanceId);
         IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, processInstanceId, _conflictReporter)
         {
             IsLeader = () => FindGroup(default)?.Status is { StopReason: null, Raft.Role: Role.Leader },
@@ -320,6 +321,12 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     /// <summary>Releases the directory's lock.</summary>
     public void UnlockDirectory() => _directory.Dispose();
+
+    void ILinkHost.RunAfterLogWrites(Action action) => LogWriteWorker.Enqueue(action);
+
+    void ILinkHost.PostFasterLinks(IReadOnlySet<(NodeId From, NodeId To)> links) => Loop.PostToAll(new FasterLinksInput(links));
+
+    void ILinkHost.PostUrgentCopy(Message message) => Loop.PostUrgentCopies([message]);
 
     // A transport that cannot be closed must not keep the log open and the directory locked.
     private async Task CloseTransportAsync()

@@ -16,6 +16,17 @@ internal static class TtlLeaseIdRange
 
     public static bool Contains(long id) => (id & ~SuffixMask) == FirstId;
 
+    /// <exception cref="InvalidRequestException">Unrelated keys share the lease.</exception>
+    public static void CheckRevocation(long leaseId)
+    {
+        if (Contains(leaseId))
+        {
+            throw new InvalidRequestException(RequestError.SharedLease,
+                $"The lease {leaseId} is shared by keys that were put with TimeToLive, so revoking it would delete other keys too. "
+                + "Delete the key instead.");
+        }
+    }
+
     /// <summary>Maps a random number into the range.</summary>
     public static long MapIntoRange(long randomBits) => FirstId | Math.Max(1, randomBits & SuffixMask);
 

@@ -1,6 +1,7 @@
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
+using RaftKv.Node;
 using RaftKv.Records;
 
 namespace RaftKv.Housekeeping;
@@ -10,7 +11,8 @@ namespace RaftKv.Housekeeping;
 /// The default applies to a cluster that was bootstrapped with Peers or without a history option, and to a store that was small when it got a
 /// replicated object. Each fact has its own record, because earlier releases read and write these records while they share a cluster with this one.
 /// </remarks>
-internal sealed class HistoryLimitPolicy(LazyRaftNode node, StoreReader reader, KeyValueStoreOptions options)
+internal sealed class HistoryLimitPolicy(
+    IRaftNode node, StoreReader reader, KeyValueStoreOptions options, Func<bool> isConfiguredInitialMember, Func<bool> hasCreatedStoreWithDefaults)
 {
     /// <summary>
     /// Marks a single member that was restored without history. Its configured ID then does not mean that the cluster predates Peers.
@@ -49,7 +51,7 @@ internal sealed class HistoryLimitPolicy(LazyRaftNode node, StoreReader reader, 
 
     /// <summary>The change by which the first leader gives the other members the default limit, even after it has stepped down.</summary>
     public UpdateRecordsCommand? PendingDefaultLimitCommand =>
-        node.HasCreatedStoreWithDefaults && !_isDefaultLimitRecorded && TryHasRecord(DefaultHistoryLimitRecordName) is { } isRecorded
+        hasCreatedStoreWithDefaults() && !_isDefaultLimitRecorded && TryHasRecord(DefaultHistoryLimitRecordName) is { } isRecorded
         && !(_isDefaultLimitRecorded = isRecorded)
             ? new([new RecordChange { Name = DefaultHistoryLimitRecordName }])
             : null;
@@ -64,7 +66,7 @@ internal sealed class HistoryLimitPolicy(LazyRaftNode node, StoreReader reader, 
     private bool HasManuallyAssignedId =>
         node.Status.Raft.Configuration.Members().Any(static member => member.Value is < 100_000_000_000 or > 999_999_999_999);
 
-    private bool HasManuallyConfiguredMember => HasManuallyAssignedId || node.ConcreteNode is { IsConfiguredInitialMember: true };
+    private bool HasManuallyConfiguredMember => HasManuallyAssignedId || isConfiguredInitialMember();
 
     /// <summary>Returns the limit, or 0 for none.</summary>
     /// <exception cref="RaftKvException">The store cannot be read.</exception>
@@ -73,7 +75,7 @@ internal sealed class HistoryLimitPolicy(LazyRaftNode node, StoreReader reader, 
         bool predatesPeers = UsesDefaultLimitForPeers
             && ((HasManuallyConfiguredMember && !HasRecord(RestoredRecordName)) || HasRecord(PredatesPeersRecordName));
         long limitBytes = predatesPeers ? 0 : ConfiguredLimitBytes;
-        return limitBytes == 0 && IsRetentionUnconfigured && (node.HasCreatedStoreWithDefaults || HasRecord(DefaultHistoryLimitRecordName))
+        return limitBytes == 0 && IsRetentionUnconfigured && (hasCreatedStoreWithDefaults() || HasRecord(DefaultHistoryLimitRecordName))
             ? DefaultLimitBytes
             : limitBytes;
     }

@@ -261,7 +261,7 @@ internal sealed class LeaseRequestRouter(LazyRaftNode node, LeaseManager manager
             wasResent = _resentBatches.TryGetValue(requestId, out batch);
             if (!(wasResent || _batchesInFlight.TryGetValue(requestId, out batch)))
                 return;
-            if (batch.Calls.Count != responses.Count)
+            if (batch!.Calls.Count != responses.Count)
                 return;
             if (endsBatch)
                 (wasResent ? _resentBatches : _batchesInFlight).Remove(requestId);

@@ -110,7 +110,7 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default)
     {
-        Transactions.StoreRequestValidator.CheckRevocation(id);
+        TtlLeaseIdRange.CheckRevocation(id);
         await _proposer.RunAsync(new RevokeLeaseCommand(id), cancellationToken).InPlace();
     }
 

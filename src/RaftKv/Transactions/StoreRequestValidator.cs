@@ -1,5 +1,3 @@
-using RaftKv.Commands;
-
 namespace RaftKv.Transactions;
 
 /// <summary>Validates requests before they are proposed. The limits come from the options. The rules for overlapping writes are etcd's.</summary>
@@ -29,17 +27,6 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
         }
         if (leaseId != 0 || keepsLease)
             throw new InvalidRequestException(RequestError.Contradiction, "TimeToLive is set, so the put must not set Lease or KeepsLease.");
-    }
-
-    /// <exception cref="InvalidRequestException">Unrelated keys share the lease.</exception>
-    public static void CheckRevocation(long leaseId)
-    {
-        if (TtlLeaseIdRange.Contains(leaseId))
-        {
-            throw new InvalidRequestException(RequestError.SharedLease,
-                $"The lease {leaseId} is shared by keys that were put with TimeToLive, so revoking it would delete other keys too. "
-                + "Delete the key instead.");
-        }
     }
 
     public void CheckKey(ReadOnlyMemory<byte> key)

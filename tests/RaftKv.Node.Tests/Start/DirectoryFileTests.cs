@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text.RegularExpressions;
+using RaftKv.Node.Persistence;
 
 namespace RaftKv.Node.Tests.Start;
 

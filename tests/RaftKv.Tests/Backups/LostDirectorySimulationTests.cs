@@ -1,4 +1,4 @@
-using RaftKv.Testing.Backups;
+using RaftKv.Testing.Recovery;
 
 namespace RaftKv.Tests.Backups;
 

@@ -1,4 +1,5 @@
 using RaftKv.Node.Persistence;
+using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -113,7 +114,7 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
             return;
         }
         _sentReports[member] = (report, context.State.CurrentTick);
-        context.Transport.SendDatagram(member, ReportHeardInput.DatagramChannelOf(_options.Group), report.Encode());
+        context.Transport.SendDatagram(member, ReportChannel.Of(_options.Group), report.Encode());
     }
 
     // If the core rejects the decision, the next tick decides again.

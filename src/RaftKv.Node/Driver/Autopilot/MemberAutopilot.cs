@@ -1,3 +1,4 @@
+using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -149,6 +150,6 @@ internal sealed class MemberAutopilot(
     private void SendReportToLeader()
     {
         if (context.Core.Leader != NodeId.None && context.Core.Leader != _options.Self)
-            context.Transport.SendDatagram(context.Core.Leader, ReportHeardInput.DatagramChannelOf(_options.Group), LocalReport.Encode());
+            context.Transport.SendDatagram(context.Core.Leader, ReportChannel.Of(_options.Group), LocalReport.Encode());
     }
 }

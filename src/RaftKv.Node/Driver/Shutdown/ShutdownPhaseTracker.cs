@@ -1,3 +1,4 @@
+using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -93,5 +94,5 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
         new ShutdownAnnouncement(_options.Session, phase, Peers.Where(IsShuttingDown).ToArray()).Encode();
 
     private void Send(NodeId to, byte[] encodedAnnouncement) =>
-        context.Transport.SendDatagram(to, ReportHeardInput.DatagramChannelOf(_options.Group), encodedAnnouncement);
+        context.Transport.SendDatagram(to, ReportChannel.Of(_options.Group), encodedAnnouncement);
 }

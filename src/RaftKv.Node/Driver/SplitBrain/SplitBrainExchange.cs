@@ -1,3 +1,4 @@
+using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -35,7 +36,7 @@ internal sealed class SplitBrainExchange(DriverContext context, ISplitBrainRecor
     }
 
     private void Send(NodeId peer, SplitBrainNotice notice) =>
-        context.Transport.SendDatagram(peer, ReportHeardInput.DatagramChannelOf(context.Options.Group), notice.Encode());
+        context.Transport.SendDatagram(peer, ReportChannel.Of(context.Options.Group), notice.Encode());
 
     private SplitBrainNotice Describe(SplitBrainNoticeKind kind, long session)
     {

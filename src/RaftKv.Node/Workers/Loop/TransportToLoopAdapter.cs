@@ -37,7 +37,7 @@ internal sealed class TransportToLoopAdapter(
     {
         if (LinkDatagram.IsLinkDatagram(group, datagram.Span))
             links.Receive(from, datagram.Span);
-        else if (ReportHeardInput.GroupOfChannel(group) is { } reportGroup)
+        else if (ReportChannel.FindGroup(group) is { } reportGroup)
             loop.Post(reportGroup, new ReportHeardInput(from, datagram));
         else
             findGroup(group)?.DatagramReceived?.Invoke(from, datagram);

@@ -194,7 +194,7 @@ public sealed class TransportConformance
     {
         await StartAllAsync().ConfigureAwait(false);
         byte[] datagram = [.. Enumerable.Range(1, Node.IRaftNode.DatagramBytesMax).Select(number => (byte)number)];
-        GroupId channel = ReportHeardInput.DatagramChannelOf(Group);
+        GroupId channel = ReportChannel.Of(Group);
         await WaitUntilAsync(
             () => _recorders[Node2].Datagrams.Any(item =>
                 item.From == Node1 && item.Group == channel && item.Datagram.Span.SequenceEqual(datagram)),

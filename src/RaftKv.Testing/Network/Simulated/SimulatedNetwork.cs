@@ -206,7 +206,7 @@ public sealed class SimulatedNetwork
             return;
         }
         _traceHash.Add(_events.NowMicros, from.Value, to.Value);
-        bool isDiagnostics = ReportHeardInput.GroupOfChannel(group) is null && DiagnosticsDatagram.IsDiagnosticsDatagram(datagram.Span);
+        bool isDiagnostics = ReportChannel.FindGroup(group) is null && DiagnosticsDatagram.IsDiagnosticsDatagram(datagram.Span);
         int byteCount = isDiagnostics ? DiagnosticsDatagramBytes : DatagramOverheadBytes + datagram.Length;
         CountSentBytes(from, to, byteCount);
         if (BandwidthLimiter.Enqueue(from, to, byteCount) is { } queueDelayMicros)

@@ -1,7 +1,7 @@
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 
-namespace RaftKv.Node.Start;
+namespace RaftKv.Node.Persistence;
 
 /// <summary>Empty files that record a fact by their existence. Earlier releases ignore them.</summary>
 internal static class MarkerFile

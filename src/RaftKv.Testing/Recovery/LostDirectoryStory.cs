@@ -2,11 +2,11 @@ using RaftKv.Backups;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Backups;
 using RaftKv.Testing.Disk;
-using RaftKv.Testing.Recovery;
 using RaftKv.Testing.World;
 
-namespace RaftKv.Testing.Backups;
+namespace RaftKv.Testing.Recovery;
 
 /// <summary>
 /// Three members with a backup target lose one disk, and then all. The one must rejoin, and must not count as the cluster's first leader. The three

@@ -1,10 +1,10 @@
 using RaftKv.Node;
 using RaftKv.Raft;
 using RaftKv.Testing.Disk;
-using RaftKv.Testing.Stores;
+using RaftKv.Testing.Recovery;
 using RaftKv.Testing.World;
 
-namespace RaftKv.Testing.Recovery;
+namespace RaftKv.Testing.Stores;
 
 /// <summary>
 /// Adds a witness to a cluster that has data. It must receive none unless its addition needs its vote. A witness whose role is committed must keep
