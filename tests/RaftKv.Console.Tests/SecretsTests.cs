@@ -109,7 +109,8 @@ public sealed class SecretsTests : IAsyncDisposable
         [
             ("kv/range", new { key = Encoding.UTF8.GetBytes(Session) }), ("election/leader", new { name }), ("election/observe", new { name }),
             ("maintenance/snapshot", new { }), ("cluster/member/add", new { peerURLs = (string[])[$"http://{_address}"] }),
-            ("auth/user/add", new { name = "root", password = "mine" }), ("auth/enable", new { }), ("lease/revoke", new { ID = $"{lease}" }),
+            ("auth/user/add", new { name = "root", password = "mine" }), ("auth/enable", new { }),
+            ("lease/revoke", new Dictionary<string, string> { ["ID"] = $"{lease}" }),
         ];
         foreach ((string call, object request) in calls)
         {

@@ -65,7 +65,7 @@ public sealed class BackupChainFileTests : IDisposable
         byte[] bytes = backup.ToArray();
         bytes[^50_000] ^= 1;
         await File.WriteAllBytesAsync(PathOf("damaged"), bytes);
-        string[] restore = ["snapshot", "restore", "--embedded", $"--data-dir={PathOf("new")}"];
+        string[] restore = ["snapshot", "restore", "--embedded", "--allow-plain-files", $"--data-dir={PathOf("new")}"];
 
         Assert.Contains("run raftkv salvage", await RunAsync(1, [.. restore, PathOf("damaged")]), StringComparison.Ordinal);
 

@@ -67,6 +67,8 @@ public sealed class LeaseChangeTests
         DataDirectory = site.PathOf(directory),
         Backup = backup,
         Restore = restore,
+        // The default limit is stored as a record soon after the first start, and a changed record puts all records into a change file.
+        HistoryBytesMax = 0,
         LeaseTimeProvider = _time,
         RequestTimeout = OneMember.RequestTime,
         StopTimeout = OneMember.RequestTime,

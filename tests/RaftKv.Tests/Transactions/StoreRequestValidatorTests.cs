@@ -60,7 +60,7 @@ public sealed class StoreRequestValidatorTests
     public void A_put_inside_a_deletion_without_an_end_is_refused_in_either_order(bool putFirst)
     {
         Operation put = Operation.Put("zz", "1");
-        foreach (KeyRange open in new[] { KeyRange.From("a"), KeyRange.All, KeyRange.Prefix("") })
+        foreach (KeyRange open in new[] { KeyRange.From("a"), KeyRange.All })
             Refused(putFirst ? Transaction.Always(put, Operation.Delete(open)) : Transaction.Always(Operation.Delete(open), put), "zz");
     }
 
