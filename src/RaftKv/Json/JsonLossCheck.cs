@@ -12,7 +12,8 @@ namespace RaftKv;
 /// <summary>Finds what a value of one type would lose if it were serialized and deserialized.</summary>
 /// <remarks>
 /// The type alone cannot tell: a field that JSON omits may be a cache, and a member of a base type may never hold a derived one. So the type decides
-/// only where to look. The check visits those parts of a value, and makes a copy through JSON only of an object with doubtful state.
+/// only where to look. The check visits those parts of a value, and makes a copy through JSON only of an object with doubtful state
+/// or with code of its own that runs while it is read.
 /// </remarks>
 internal sealed class JsonLossCheck
 {
@@ -44,7 +45,7 @@ internal sealed class JsonLossCheck
             return;
         }
         _state = JsonTypeState.Of(info);
-        _needsCopy = _state.Doubtful.Length > 0 || !_state.IsCreatable;
+        _needsCopy = _state.Doubtful.Length > 0 || !_state.IsCreatable || _state.MayAlterValues;
         _isStack = JsonMembers.IsStack(_type);
         _members = [.. _state.Restored.Select(property => new Member(property, CheckOf(JsonMembers.TypeInfoOf(property))))];
         _membersToVisit = [.. _members.Where(static member => member.MayBeOmitted || member.Check is { _needsVisit: true })];
@@ -212,8 +213,14 @@ internal sealed class JsonLossCheck
                 : new(omitted.Step, "is omitted when it is null or zero, and would be read as its initial value. "
                     + "Mark it [JsonIgnore(Condition = JsonIgnoreCondition.Never)].");
         }
+        if (_state!.MayAlterValues
+            && _members.FirstOrDefault(member => member.IsPlain && !Equals(member.Get(value), member.Get(copy))) is { } altered)
+        {
+            return new(altered.Step, "would be read with another value, because a setter or the constructor changes it. Move that logic into a "
+                + "method, or order the properties with [JsonPropertyOrder].");
+        }
         // A field that only backs a restored member is judged as that member, whose converter may change it on purpose.
-        return _state!.Doubtful.FirstOrDefault(part => !_members.Any(member => Backs(part, member, value) && Backs(part, member, copy))
+        return _state.Doubtful.FirstOrDefault(part => !_members.Any(member => Backs(part, member, value) && Backs(part, member, copy))
             && !StateComparer.HaveEqualPart(value, copy, part.Get)) is { } lost
             ? new($".{lost.Name}", lost.Advice)
             : null;
@@ -236,6 +243,10 @@ internal sealed class JsonLossCheck
         public Func<object, object?, bool>? ShouldSerialize { get; } = property.ShouldSerialize;
 
         public object? Default { get; } = JsonTypeState.DefaultOf(property.PropertyType);
+
+        /// <summary>Whether it is a text, a number or a similar value that JSON itself always writes and restores exactly.</summary>
+        public bool IsPlain => Check is { _isOpaque: true, HasBuiltInConverter: true } && Check._type.IsAssignableTo(typeof(IComparable))
+            && ShouldSerialize is null;
 
         public bool MayBeOmitted { get; set; } = property.ShouldSerialize is not null || property.Options.DefaultIgnoreCondition switch
         {

@@ -37,6 +37,7 @@ internal sealed class JsonTypeState
             .. others.Where(HasSetter).Select(static property => new Part(JsonMembers.ClrMemberNameOf(property), property.Get!, SetterAdvice)),
         ];
         WrittenOnly = Doubtful.Length > 0 ? others : [];
+        MayAlterValues = Restored.Any(property => IsAssignedByOwnCode(property, info.Type));
         IsCreatable = info.Kind == JsonTypeInfoKind.Object
             ? info.CreateObject is not null || (info.ConstructorAttributeProvider as ConstructorInfo)?.GetParameters().Length
                 == info.Properties.Count(static property => property.AssociatedParameter is { IsMemberInitializer: false })
@@ -51,6 +52,9 @@ internal sealed class JsonTypeState
 
     /// <summary>The members that are written but not read, if they may expose doubtful state.</summary>
     public JsonPropertyInfo[] WrittenOnly { get; }
+
+    /// <summary>Whether reading runs a handwritten setter or constructor, which may store other values than it is given.</summary>
+    public bool MayAlterValues { get; }
 
     /// <summary>Whether the contract is known to have a usable constructor.</summary>
     public bool IsCreatable { get; }
@@ -69,6 +73,8 @@ internal sealed class JsonTypeState
 
     public static object? DefaultOf(Type type) =>
         type.IsValueType && Nullable.GetUnderlyingType(type) is null ? RuntimeHelpers.GetUninitializedObject(type) : null;
+
+    public static bool IsOfFramework(Type type) => type.Namespace?.Split('.')[0] == nameof(System);
 
     public static bool HasSetter(JsonPropertyInfo property) => property.AttributeProvider is PropertyInfo { SetMethod: not null };
 
@@ -90,6 +96,13 @@ internal sealed class JsonTypeState
         };
     }
 
+    // A record's constructor is trusted, because a copy for each record would double the cost of most writes.
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "A record whose method was trimmed is merely copied.")]
+    private static bool IsAssignedByOwnCode(JsonPropertyInfo property, Type type) => !IsOfFramework(type)
+        && (property.AssociatedParameter is { IsMemberInitializer: false }
+            ? type.GetMethod("PrintMembers", BindingFlags.Instance | BindingFlags.NonPublic) is null
+            : property.AttributeProvider is PropertyInfo { SetMethod: { } setter } && !setter.IsDefined(typeof(CompilerGeneratedAttribute)));
+
     private static bool IsOneWay(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.GetCustomAttribute<JsonIgnoreAttribute>()
         is { Condition: JsonIgnoreCondition.WhenReading or JsonIgnoreCondition.WhenWriting };
 
@@ -109,6 +122,8 @@ internal sealed class JsonTypeState
             return CollectionAdvice;
         if (info.Type.IsAssignableTo(typeof(ITuple)) && property is null)
             return "is a field of a tuple, which JSON omits. Replace the tuple with a record, or set IncludeFields.";
+        if (IsOfFramework(info.Type))
+            return $"is not restored by JSON. Add a JsonConverter for {JsonMembers.NameWithoutArity(info.Type)}.";
         if (field.IsPublic && property is null)
             return $"is a field, which JSON omits. Make it a property, or mark it [JsonInclude]. {IgnoreAdvice}";
         if (property is not null && JsonMembers.IsPopulatedInPlace(property, info))

@@ -50,7 +50,7 @@ internal sealed class StateComparer
         if (original is null || copy is null || ReferenceEquals(original, copy))
             return ReferenceEquals(original, copy);
         Type type = original.GetType();
-        bool isFramework = type.IsEnum || type.Namespace?.Split('.')[0] == nameof(System);
+        bool isFramework = type.IsEnum || JsonTypeState.IsOfFramework(type);
         if (isFramework && original.Equals(copy))
             return true;
         // Types such as Regex and StringBuilder have no equality, and their fields depend on how they were used.

@@ -9,8 +9,8 @@ namespace RaftKv;
 
 /// <summary>Copies the members that a type does not know from a stored value into the value that replaces it.</summary>
 /// <remarks>
-/// Objects correspond by the name of their member or their dictionary key. A position in a list identifies nothing, so elements correspond if they
-/// are equal or have the same ID. So does an object that has left one place with an object that is new in another.
+/// Objects correspond by the name of their member or their dictionary key, unless their IDs differ. A position in a list identifies nothing, so
+/// elements correspond if they are equal or have the same ID. So does an object that has left one place with an object that is new in another.
 /// </remarks>
 internal sealed class UnknownMemberMerger
 {
@@ -117,14 +117,16 @@ internal sealed class UnknownMemberMerger
         if (!_mergedPositions.Add(start))
             return;
         value = updated.Info.Type.IsInstanceOfType(value) ? value : null;
+        List<(Node, Node)> places = [];
         foreach (JsonPropertyInfo property in JsonTypeState.Of(updated.Info).Restored.Union(JsonTypeState.Of(updated.Info).WrittenOnly))
         {
             if (property.IsExtensionData || JsonMembers.TypeInfoOf(property) is not { Kind: not JsonTypeInfoKind.None } info)
                 continue;
             stored.Json.TryGetProperty(property.Name, out JsonElement before);
             updated.Json.TryGetProperty(property.Name, out JsonElement after);
-            Merge(new Node(before, info), new Node(after, info, value is null ? null : property.Get!(value)));
+            places.Add((new Node(before, info), new Node(after, info, value is null ? null : property.Get!(value))));
         }
+        MergePlaces(places);
         // The application manages extension data, and may have removed a member from it. A new instance has none.
         if (value is not null && updated.ExtensionData?.Get?.Invoke(value) is not null)
             return;
@@ -146,12 +148,52 @@ internal sealed class UnknownMemberMerger
         Dictionary<string, JsonElement> entries = [];
         foreach (JsonProperty entry in stored.EnumerateObject())
             entries[entry.Name] = entry.Value;
+        List<(Node, Node)> places = [];
         foreach ((int index, JsonProperty entry) in updated.EnumerateObject().Index())
         {
             entries.Remove(entry.Name, out JsonElement before);
-            Merge(new Node(before, element), new Node(entry.Value, element, items.ElementAtOrDefault(index)));
+            places.Add((new Node(before, element), new Node(entry.Value, element, items.ElementAtOrDefault(index))));
         }
-        _removed.AddRange(entries.Values.Select(json => new Node(json, element)));
+        places.AddRange(entries.Values.Select(json => (new Node(json, element), new Node(default, element))));
+        MergePlaces(places);
+    }
+
+    // Merges the members of an object, or the entries of a dictionary.
+    private void MergePlaces(List<(Node Before, Node After)> places)
+    {
+        if (places.Count > 1)
+            ThrowIfMoveIsAmbiguous(places);
+        foreach ((Node before, Node after) in places)
+        {
+            if (before.Id is null || after.Id is null || before.Id == after.Id)
+            {
+                Merge(before, after);
+                continue;
+            }
+            _removed.Add(before);
+            _added.Add(after);
+        }
+    }
+
+    // Two objects that were swapped look the same as two that were each changed into the other.
+    private static void ThrowIfMoveIsAmbiguous(List<(Node Before, Node After)> places)
+    {
+        (Node Before, Node After, string? Old, string? New)[] changed =
+        [
+            .. from place in places
+               let old = place.Before is { View: not null, Id: null } ? Canonical(place.Before.AsRead()) : null
+               let now = place.After is { View: not null, Id: null } ? Canonical(place.After.Json) : null
+               where old != now
+               select (place.Before, place.After, old, now),
+        ];
+        ILookup<(Type, string?), Node> replacedBy =
+            changed.ToLookup(static place => (place.After.Info.Type, place.New), static place => place.Before);
+        foreach ((Node before, Node after, string? old, _) in changed.Where(static place => place.Old is not null))
+        {
+            if (replacedBy[(before.Info.Type, old)].Any(
+                replaced => replaced.HasUnknownMembers || (before.HasUnknownMembers && (after.View ?? replaced.View) is not null)))
+                throw CannotPlace(before.Info, "it may have moved to another member or key, and has no unique Id by which to tell");
+        }
     }
 
     private void MergeList(List<Node> stored, List<Node> updated)

@@ -49,6 +49,18 @@ internal sealed class WithUnboundConstructor(long amount)
     public long Cents { get; } = amount;
 }
 
+internal sealed class Gauge
+{
+    public int Value { get; set => field = Math.Min(value, Max); }
+
+    public int Max { get; set; }
+}
+
+internal sealed class Digest(string text)
+{
+    public string Text { get; } = $"h:{text}";
+}
+
 internal sealed class TaggedList : List<int>
 {
     public string? Tag { get; set; }
@@ -156,6 +168,8 @@ internal sealed class Demanding
 [JsonSerializable(typeof(Wallet)), JsonSerializable(typeof(WithField)), JsonSerializable(typeof(WithTuple)), JsonSerializable(typeof(Basket))]
 [JsonSerializable(typeof(WithObject)), JsonSerializable(typeof(WithStack)), JsonSerializable(typeof(WithInitialValue))]
 [JsonSerializable(typeof(WithUnboundConstructor)), JsonSerializable(typeof(WithList)), JsonSerializable(typeof(Invoice))]
+[JsonSerializable(typeof(Gauge)), JsonSerializable(typeof(Digest)), JsonSerializable(typeof(System.Numerics.Complex))]
+[JsonSerializable(typeof(Dictionary<string, Row>))]
 [JsonSerializable(typeof(Unusual)), JsonSerializable(typeof(Extensible)), JsonSerializable(typeof(JsonElement))]
 internal sealed partial class LossJson : JsonSerializerContext;
 

@@ -22,6 +22,9 @@ public sealed class LossTests(Homes homes)
         await AssertRefusedAsync(home, new WithInitialValue { Retries = 0 }, Json.WithInitialValue, @"WithInitialValue\.Retries .*Never");
         await AssertRefusedAsync(home, new WithUnboundConstructor(1), Json.WithUnboundConstructor, "WithUnboundConstructor .*constructor");
         await AssertRefusedAsync(home, new WithList(new TaggedList { Tag = "a" }), Json.WithList, @"WithList\.Numbers\.Tag ");
+        await AssertRefusedAsync(home, new Gauge { Max = 100, Value = 50 }, Json.Gauge, @"Gauge\.Value .*JsonPropertyOrder");
+        await AssertRefusedAsync(home, new Digest("a"), Json.Digest, @"Digest\.Text .*constructor");
+        await AssertRefusedAsync(home, new System.Numerics.Complex(1, 2), Json.Complex, "JsonConverter for Complex");
         await AssertRefusedAsync(home, new Sale("tea \ud83c", 1), ShopJson.Default.Sale, @"Sale\.Item .*surrogate");
     }
 

@@ -49,6 +49,25 @@ public sealed class NewerMemberTests(Homes homes)
     }
 
     [Fact]
+    public async Task Unknown_members_never_pass_to_another_object_that_takes_their_place()
+    {
+        const string Places = "{'Name':'a','Places':{'p':{'City':'x','Zip':1},'q':{'City':'y','Zip':2}}}";
+        const string Rows = "{'p':{'Id':1,'Text':'x','New':1},'q':{'Id':2,'Text':'y','New':2}}";
+
+        await AssertUpdateAsync(Places, old => old with { Places = new() { ["p"] = new("y"), ["q"] = new("x") } }, expected: null);
+        await AssertUpdateAsync(Places, old => old with { Places = new() { ["p"] = new("y") } }, expected: null);
+        await AssertUpdateAsync(
+            Places, old => old with { Places = new() { ["p"] = new("y"), ["q"] = new("y") } },
+            Places.Replace("'x'", "'y'", StringComparison.Ordinal));
+        await AssertUpdateAsync(
+            Places, old => old with { Places = new() { ["r"] = new("x"), ["q"] = new("y") } },
+            Places.Replace("'p'", "'r'", StringComparison.Ordinal));
+        await AssertUpdateAsync(
+            LossJson.Default.DictionaryStringRow, Rows, old => new() { ["p"] = old["q"], ["q"] = new(3, "z") },
+            "{'p':{'Id':2,'Text':'y','New':2},'q':{'Id':3,'Text':'z'}}");
+    }
+
+    [Fact]
     public async Task Nothing_is_kept_of_a_removed_object_of_another_derived_type_or_of_another_casing()
     {
         await AssertUpdateAsync("{'Name':'a','Home':{'City':'x','Zip':1}}", old => old with { Home = null }, "{'Name':'a'}");
