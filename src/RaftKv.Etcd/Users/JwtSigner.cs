@@ -86,6 +86,7 @@ internal sealed partial class JwtSigner
         string? text = file is null ? null : File.ReadAllText(file);
         string? mistake = text is null ? "an HS method signs with a secret, and has no public key"
             : text.All(static character => character == '\0' || char.IsWhiteSpace(character)) ? "priv-key is empty, so anyone could sign tokens"
+            : PlaceholderSecretDetector.IsTemplateText(text) ? "priv-key holds a placeholder, so anyone could sign tokens"
             : PublicKey().IsMatch(text) && !text.Contains("PRIVATE KEY-----", StringComparison.Ordinal)
                 ? "priv-key is a public key or a certificate, so anyone who has it could sign tokens"
             : null;

@@ -9,7 +9,10 @@ internal static partial class PlaceholderSecretDetector
 
     /// <summary>Whether the text must not protect anything new. Extend this test, and not <see cref="IsPlaceholder"/>.</summary>
     public static bool IsGuessable(string secret) =>
-        IsPlaceholder(secret) || IsPlaceholder(secret.Trim().Trim('"', '\'')) || EmbeddedPlaceholderRegex().IsMatch(secret);
+        IsPlaceholder(secret) || IsPlaceholder(secret.Trim().Trim('"', '\'')) || IsTemplateText(secret);
+
+    /// <summary>Whether the text is an unexpanded variable or a placeholder word. Its length and variety do not matter.</summary>
+    public static bool IsTemplateText(string secret) => PlaceholderRegex().IsMatch(secret.Trim()) || EmbeddedPlaceholderRegex().IsMatch(secret);
 
     /// <summary>Whether no release has accepted the text as a backup key. Any other text may be needed to decrypt a backup.</summary>
     public static bool IsPlaceholder(string secret) => PlaceholderRegex().IsMatch(secret.Trim()) || secret.Distinct().Count() < DistinctCharactersMin;

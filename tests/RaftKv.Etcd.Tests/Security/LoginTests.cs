@@ -27,6 +27,7 @@ public sealed class LoginTests : IDisposable
     [Theory]
     [InlineData("HS256,priv-key={empty}", "priv-key is empty")]
     [InlineData("HS256,priv-key={line}", "priv-key is empty")]
+    [InlineData("HS256,priv-key={unexpanded}", "priv-key holds a placeholder")]
     [InlineData("HS256,pub-key={a.pub}", "set priv-key")]
     [InlineData("HS256,priv-key=,pub-key={a.pub}", "set priv-key")]
     [InlineData("HS256,priv-key={a.pub}", "priv-key is a public key")]
@@ -205,7 +206,7 @@ public sealed class LoginTests : IDisposable
         using ECDsa b = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         (string Name, string Text)[] files =
         [
-            ("empty", ""), ("line", "\uFEFF\r\n"), ("ssh.pub", "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 me\n"),
+            ("empty", ""), ("unexpanded", "${JWT_SECRET}\n"), ("line", "\uFEFF\r\n"), ("ssh.pub", "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 me\n"),
             ("a.key", a.ExportPkcs8PrivateKeyPem()), ("a.pub", a.ExportSubjectPublicKeyInfoPem()),
             ("b.key", b.ExportPkcs8PrivateKeyPem()), ("b.pub", b.ExportSubjectPublicKeyInfoPem()),
         ];
