@@ -30,6 +30,9 @@ public sealed class HealthTests
         using TemporaryFolder folder = new();
         string backups = Path.Combine(folder.Path, "backups");
         await File.WriteAllTextAsync(backups, "a file in the folder's place");
+        // A new store would be refused, because the folder cannot be read.
+        await using (TestHost first = await TestHost.StartAsync(folder, static _ => { }))
+            await first.Store.ReadBarrierAsync();
         await using TestHost host = await TestHost.StartAsync(folder, builder =>
         {
             (builder.Configuration["RaftKv:Backup:Folder"], builder.Configuration["RaftKv:Backup:Interval"]) = (backups, "00:00:00.05");
@@ -52,7 +55,11 @@ public sealed class HealthTests
     public async Task An_oversized_history_degrades_readiness_until_it_is_compacted()
     {
         using TemporaryFolder folder = new();
-        await using TestHost host = await TestHost.StartAsync(folder, static builder => builder.Services.AddHealthChecks().AddRaftKv());
+        await using TestHost host = await TestHost.StartAsync(folder, static builder =>
+        {
+            builder.Configuration["RaftKv:HistoryBytesMax"] = "0";
+            builder.Services.AddHealthChecks().AddRaftKv();
+        });
         for (int i = 0; i < 70; i++)
             await host.Store.PutAsync("k"u8.ToArray(), Incompressible.Bytes(1024 * 1024));
         HealthReportEntry ready = default;

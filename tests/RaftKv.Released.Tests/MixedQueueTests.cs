@@ -39,7 +39,8 @@ public sealed class MixedQueueTests
 
             await store.Queues.RequeueDeadLetterAsync(Name, (await store.Queues.ListDeadLettersAsync(Name).SingleAsync()).Id);
             await CompleteAsync(old, "old");
-            await store.Leases.RevokeAsync(Assert.Single((await store.RangeAsync(KeyRange.Prefix($"{Name}/taken/"))).Items).Lease);
+            // Deleting the key of the delay has the same effect as its expiry.
+            await store.DeleteAsync(Assert.Single((await store.RangeAsync(KeyRange.Prefix($"{Name}/taken/"))).Items).KeyText);
             await CompleteAsync(old, "delayed");
             Assert.Null(await store.Queues.TakeAsync(Name, Twice));
             Assert.Equal(0, await store.CountAsync(KeyRange.Prefix($"{Name}/")));

@@ -226,7 +226,8 @@ internal sealed class LogDirectory : IDisposable
                 : $"{LogFolder.Path} holds no log segments (*.wal)"),
             _ => DirectoryErrors.WrongDirectory(
                 $"The log directory {LogFolder.Path} holds a log that {_dataDirectory.Path} does not own. Specify an empty log directory. "
-                + $"Any log in {Path.Combine(_dataDirectory.Path, DefaultFolderName)} is then moved there."
+                + $"Any log in {Path.Combine(_dataDirectory.Path, DefaultFolderName)} is then moved there. If you moved this member's log "
+                + "from there yourself, first move it back."
                 + (identity is null ? $" If it is this member's log, put back the lost file {IdentityFile.FileName} instead." : "")),
         };
     }

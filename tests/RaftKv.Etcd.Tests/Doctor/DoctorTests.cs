@@ -173,6 +173,10 @@ public abstract partial class DoctorTests
         string target = Path.Combine(folder.Path, "backups");
         await File.WriteAllTextAsync(target, "a file where the folder should be");
         await using IExaminedCluster cluster = Create(1);
+        // A new store would be refused, because the folder cannot be read.
+        await cluster.StartAsync(new MemberSetup(), 0);
+        await PutAsync(cluster, "first");
+        await cluster.StopAsync(0);
         await cluster.StartAsync(new MemberSetup { BackupFolder = target }, 0);
         await PutAsync(cluster, "k");
 
