@@ -46,13 +46,15 @@ public sealed class DocumentGenerationTests
         string program = BankProgram.Build(Program, Path.Combine(folder.Path, "bin"));
         File.WriteAllBytes(Path.Combine(folder.Path, "tool"), BankProgram.BuildEmptyAssembly(tool));
         string project = Directory.CreateDirectory(Path.Combine(folder.Path, "project")).FullName;
+        string projectFile = Path.Combine(project, "Bank.csproj");
+        File.WriteAllText(projectFile, "");
 
         string printed = await PackageFeed.RunAsync("dotnet", [program, "generate"], project);
 
-        Assert.Empty(Directory.GetFileSystemEntries(project));
+        Assert.Equal([projectFile], Directory.GetFileSystemEntries(project));
         Assert.Contains("led: False", printed, StringComparison.Ordinal);
         Assert.DoesNotMatch("InMemory|suspended", printed);
         Assert.Contains("led: True", await PackageFeed.RunAsync("dotnet", [program], project), StringComparison.Ordinal);
-        Assert.NotEmpty(Directory.GetFileSystemEntries(project));
+        Assert.NotEmpty(Directory.GetDirectories(project));
     }
 }

@@ -91,7 +91,8 @@ etcdctl member add etcd2 --peer-urls=$P2
 start 2 --initial-cluster=etcd1=$P1,etcd2=$P2 --initial-cluster-state=existing
 await 2 "ready to serve client requests"
 
-# Upkeep.
+# Upkeep. Forcing the new cluster has compacted its history, so there is nothing to compact before the next write.
+etcdctl put after recovery
 rev=$(etcdctl endpoint status -w json | jq -r '.[0].Status.header.revision')
 etcdctl compact $rev
 etcdctl defrag
