@@ -139,7 +139,10 @@ internal sealed class FusionHybridCacheAdapter(
         if (!policy.AcceptsKey<T>(key) || fill is { IsOutdated: true })
             return;
         bool fitsInCache = true;
-        await (CacheValueSerializer.IsImmutable<T>() ? SetLocallyAsync(value) : SetLocallyAsync(serializer.Freeze(value))).ConfigureAwait(false);
+        if (CacheValueSerializer.IsImmutable<T>())
+            await SetLocallyAsync(value).ConfigureAwait(false);
+        else
+            await SetLocallyAsync(serializer.Freeze(value)).ConfigureAwait(false);
         // A miss has changed no data, so the other replicas keep their copies.
         if (fill is not null)
             return;

@@ -19,6 +19,8 @@ internal static class PartialDirectoryDetector
         using IStorageDirectory logFolder = OsDirectory.OpenReadOnly(logPath);
         if (WalInspector.HasLog(logFolder))
             return false;
+        if (root.Exists(FirstLeaderMarker.FileName))
+            return true;
         // A first start creates the log's folder, the identity, the log and the state's folder, in this order.
         return root.Exists(IdentityFile.FileName)
             ? !PathProbe.DirectoryExists(logPath) || PathProbe.DirectoryExists(StateFileLocator.FolderPath(root, default))

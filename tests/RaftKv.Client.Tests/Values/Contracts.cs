@@ -101,7 +101,7 @@ internal sealed class Unusual(string name)
 
     public string Upper => _cached ??= Name.ToUpperInvariant();
 
-    public Guid Fresh => Guid.NewGuid();
+    public string Fresh => $"{Name} {Guid.NewGuid()}";
 
     public long Cents
     {
