@@ -114,7 +114,7 @@ public class BackgroundPageWriterTests
         int underWay = 0;
         try
         {
-            using MvccStore store = MvccStore.Open(disk.Root, Options);
+            using MvccStore store = MvccStore.OpenUnguarded(disk.Root, Options);
             for (int batch = 1; batch <= Batches; batch++)
             {
                 Put(store, batch);
