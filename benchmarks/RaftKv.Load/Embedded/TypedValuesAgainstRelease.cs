@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Text.Json.Serialization;
 using RaftKv.Released;
@@ -70,8 +71,10 @@ internal sealed partial class TypedValuesAgainstRelease : IMeasurement
         string NextKey() => keys[Interlocked.Increment(ref calls) % Keys];
     }
 
+    [SuppressMessage("Performance", "CA1852", Justification = "A type that is not sealed costs more to check.")]
     internal record Line(string Sku, int Count, long Cents);
 
+    [SuppressMessage("Performance", "CA1852", Justification = "A type that is not sealed costs more to check.")]
     internal record Order(string Customer, long Version, List<Line> Lines);
 
     [JsonSerializable(typeof(Order))]
