@@ -103,7 +103,11 @@ public sealed class LostFileTests
     {
         await using TestCluster cluster = new(3) { Travels = true, CommandsPerCheckpoint = 1 };
         await cluster.StartAllAsync();
-        await cluster[1].ProposeAsync(new byte[1], Token);
+        // The member's checkpoint must include that entry. Otherwise nothing shows which cluster it is from, once its identity file is lost.
+        await Until.True(
+            () => cluster[3].Status.Raft.Configuration is { Identity: not 0 } members && members.IncarnationOf(new NodeId(3)) != 0,
+            "an entry records the cluster's identity and the disk of member 3");
+        await cluster[3].ProposeAsync(new byte[1], Token);
         foreach (string pattern in (string[])["identity", "*.wal"])
         {
             await Until.True(
