@@ -54,11 +54,7 @@ public static class OptimisticExtensions
     {
         ArgumentNullException.ThrowIfNull(hold);
         ArgumentNullException.ThrowIfNull(function);
-        return CoordinationServices.GetOrCreateFor(hold.WaitEntry.Store).TransactionRunner.RunAsync(function, TryCommitAsync, cancellationToken)
-            .ToApplication();
-
-        async Task<bool> TryCommitAsync(Transaction commit) =>
-            await CommitExtensions.NullIfResponseLostAsync(hold.TransactAsync(commit, cancellationToken)).InPlace() is null or { Succeeded: true };
+        return ValueOnlyAsync(TransactUnderHoldAsync(hold, function, cancellationToken));
     }
 
     /// <inheritdoc cref="TransactAsync{T}(Hold, Func{OptimisticTransaction, Task{T}}, CancellationToken)"/>
@@ -88,22 +84,115 @@ public static class OptimisticExtensions
         this IKeyValueStore store, string key, JsonTypeInfo<T> type, Func<T?, T?> update, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(update);
-        return RunAsync(CoordinationServices.GetOrCreateFor(store).UpdatePipeline);
+        return ValueOnlyAsync(RunUpdateAsync(CoordinationServices.GetOrCreateFor(store).UpdatePipeline, key, type, update, cancellationToken));
+    }
 
-        [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
-        async ValueTask<T?> RunAsync(UpdatePipeline pipeline)
+    /// <summary>Runs an optimistic transaction, and also returns the revision of its commit, for an ETag or to wait for a view.</summary>
+    /// <inheritdoc cref="TransactAsync{T}(IKeyValueStore, Func{OptimisticTransaction, Task{T}}, CancellationToken)"/>
+    /// <returns>What the function returned, and the revision.</returns>
+    /// <remarks>If the commit's response is lost, its revision is unknown, and the call throws with <see cref="WriteOutcome.Applied"/>.</remarks>
+    public static ValueTask<CommitResult<T>> TransactWithRevisionAsync<T>(
+        this IKeyValueStore store, Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(function);
+        return WithRevisionAsync(RunAsync(CoordinationServices.GetOrCreateFor(store).TransactionRunner));
+
+        async ValueTask<(T, long?)> RunAsync(OptimisticTransactionRunner runner)
         {
-            T? value = default;
-            await pipeline.RunAsync(key, ComputeNewValue, cancellationToken).InPlace();
-            return value;
-
-            byte[]? ComputeNewValue(KeyValue? pair)
-            {
-                bool mayHaveUnknownMembers = false;
-                value = update(pair is null ? default : JsonValueDeserializer.Deserialize(pair, type, out mayHaveUnknownMembers));
-                return value is null ? null : JsonValueSerializer.SerializeUpdate(pair, mayHaveUnknownMembers, value, type);
-            }
+            OptimisticTransaction? lastAttempt = null;
+            T value = await runner.RunAsync(attempt => function(lastAttempt = attempt), cancellationToken).InPlace();
+            return (value, lastAttempt!.Revision);
         }
+    }
+
+    /// <inheritdoc cref="TransactWithRevisionAsync{T}(IKeyValueStore, Func{OptimisticTransaction, Task{T}}, CancellationToken)"/>
+    /// <returns>The <see cref="CommitResult{T}.Revision"/>.</returns>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
+    public static async ValueTask<long> TransactWithRevisionAsync(
+        this IKeyValueStore store, Func<OptimisticTransaction, Task> function, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(function);
+        return (await store.TransactWithRevisionAsync(WithResult(function), cancellationToken).InPlace()).Revision;
+    }
+
+    /// <summary>Runs an optimistic transaction while a hold is valid, and also returns the revision of its commit.</summary>
+    /// <inheritdoc cref="TransactAsync{T}(Hold, Func{OptimisticTransaction, Task{T}}, CancellationToken)"/>
+    /// <returns>What the function returned, and the revision.</returns>
+    /// <remarks>If the commit's response is lost, its revision is unknown, and the call throws with <see cref="WriteOutcome.Applied"/>.</remarks>
+    public static ValueTask<CommitResult<T>> TransactWithRevisionAsync<T>(
+        this Hold hold, Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(hold);
+        ArgumentNullException.ThrowIfNull(function);
+        return WithRevisionAsync(TransactUnderHoldAsync(hold, function, cancellationToken));
+    }
+
+    /// <inheritdoc cref="TransactWithRevisionAsync{T}(Hold, Func{OptimisticTransaction, Task{T}}, CancellationToken)"/>
+    /// <returns>The <see cref="CommitResult{T}.Revision"/>.</returns>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
+    public static async ValueTask<long> TransactWithRevisionAsync(
+        this Hold hold, Func<OptimisticTransaction, Task> function, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(function);
+        return (await hold.TransactWithRevisionAsync(WithResult(function), cancellationToken).InPlace()).Revision;
+    }
+
+    /// <summary>Updates one JSON value like <see cref="UpdateAsync"/>, and also returns the revision of the update.</summary>
+    /// <inheritdoc cref="UpdateAsync"/>
+    /// <returns>The new value, and the revision.</returns>
+    /// <remarks>If the commit's response is lost, its revision is unknown, and the call throws with <see cref="WriteOutcome.Applied"/>.</remarks>
+    public static ValueTask<CommitResult<T?>> UpdateWithRevisionAsync<T>(
+        this IKeyValueStore store, string key, JsonTypeInfo<T> type, Func<T?, T?> update, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(update);
+        return WithRevisionAsync(RunUpdateAsync(CoordinationServices.GetOrCreateFor(store).UpdatePipeline, key, type, update, cancellationToken));
+    }
+
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
+    private static async ValueTask<(T Value, long? Revision)> TransactUnderHoldAsync<T>(
+        Hold hold, Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken)
+    {
+        TransactionResult? result = null;
+        T value = await CoordinationServices.GetOrCreateFor(hold.WaitEntry.Store).TransactionRunner
+            .RunAsync(function, TryCommitAsync, cancellationToken).InPlace();
+        return (value, result?.Revision);
+
+        async Task<bool> TryCommitAsync(Transaction commit)
+        {
+            result = await CommitExtensions.NullIfResponseLostAsync(hold.TransactAsync(commit, cancellationToken)).InPlace();
+            return result is null or { Succeeded: true };
+        }
+    }
+
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
+    private static async ValueTask<(T? Value, long? Revision)> RunUpdateAsync<T>(
+        UpdatePipeline pipeline, string key, JsonTypeInfo<T> type, Func<T?, T?> update, CancellationToken cancellationToken)
+    {
+        T? value = default;
+        long? revision = await pipeline.RunAsync(key, ComputeNewValue, cancellationToken).InPlace();
+        return (value, revision);
+
+        byte[]? ComputeNewValue(KeyValue? pair)
+        {
+            bool mayHaveUnknownMembers = false;
+            value = update(pair is null ? default : JsonValueDeserializer.Deserialize(pair, type, out mayHaveUnknownMembers));
+            return value is null ? null : JsonValueSerializer.SerializeUpdate(pair, mayHaveUnknownMembers, value, type);
+        }
+    }
+
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
+    private static async ValueTask<T> ValueOnlyAsync<T>(ValueTask<(T Value, long? Revision)> commit) => (await commit.InPlace()).Value;
+
+    // Reading a key afterwards is no substitute for a lost revision, because it may return another writer's.
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
+    private static async ValueTask<CommitResult<T>> WithRevisionAsync<T>(ValueTask<(T Value, long? Revision)> commit)
+    {
+        (T value, long? revision) = await commit.InPlace();
+        return new(value, revision ?? throw new RaftKvException(
+            "The transaction was committed, but the response with its revision was lost. Do not repeat it.", WriteOutcome.Applied)
+        {
+            Error = RaftKvError.AnswerTooLarge,
+        });
     }
 
     private static Func<OptimisticTransaction, Task<bool>> WithResult(Func<OptimisticTransaction, Task> function) => async transaction =>

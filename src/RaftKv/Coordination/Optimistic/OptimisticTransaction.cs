@@ -33,6 +33,7 @@ public sealed class OptimisticTransaction
     // The reads that have met no unknown member, so that a put with the same contract need not look for any.
     private HashSet<(KeyValue Pair, JsonTypeInfo Type)>? _fullyKnownReads;
     private Task<long>? _snapshotRevisionTask;
+    private long? _commitRevision;
     private bool _hasFunctionReturned;
 
     internal OptimisticTransaction(IKeyValueStore store, CancellationToken cancellationToken) =>
@@ -45,6 +46,10 @@ public sealed class OptimisticTransaction
     internal IReadOnlyList<(KeyRange Keys, bool KeysOnly)> ReadsFailedByCompaction => _readsFailedByCompaction;
 
     internal bool IsReadOnly => _writes.Count == 0;
+
+    /// <summary>The revision of the commit, or of the snapshot if there are no writes. Null if the commit's response was lost.</summary>
+    internal long? Revision => !IsReadOnly ? _commitRevision : _snapshotRevisionTask is not { } snapshot ? 0
+        : snapshot.IsCompletedSuccessfully ? snapshot.Result : 0;
 
     internal string[] AccessedKeysAndRanges => [.. _reads.Keys.Union(_writes.Keys).Union(_rangeReads.RangeDescriptions)];
 
@@ -76,6 +81,12 @@ public sealed class OptimisticTransaction
         }
         return value;
     }
+
+    /// <summary>Reads a key with its revisions, for example to check an ETag. Returns null if the key does not exist.</summary>
+    /// <remarks>If this transaction has written the key, the result has the new value, and its revisions and version are 0.</remarks>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
+    public async ValueTask<KeyValue?> GetPairAsync(string key) => await ReadAsync(key).InPlace();
 
     /// <summary>Reads a range in key order. Any insert, change or deletion in the range before the commit makes the function run again.</summary>
     /// <param name="range">The keys.</param>
@@ -181,9 +192,13 @@ public sealed class OptimisticTransaction
         {
             if (tryCommit is not null)
                 return await tryCommit(commitTransaction).InPlace() ? null : new OptimisticTransaction(_store, _cancellationToken);
-            if (await _store.TryCommitAsync(commitTransaction.Else([.. _reads.Keys.Select(Operation.Get)]), _cancellationToken)
-                .InPlace() is not { Succeeded: false } result)
+            TransactionResult? result =
+                await _store.TryCommitAsync(commitTransaction.Else([.. _reads.Keys.Select(Operation.Get)]), _cancellationToken).InPlace();
+            if (result is not { Succeeded: false })
+            {
+                _commitRevision = result?.Revision;
                 return null;
+            }
             OptimisticTransaction nextAttempt = new(_store, _cancellationToken) { _snapshotRevisionTask = Task.FromResult(result.Revision) };
             foreach ((string key, OperationResult readResult) in _reads.Keys.Zip(result.Results))
                 nextAttempt._valuesFromFailedCommit[key] = SinglePairOrNull((RangeResult)readResult);

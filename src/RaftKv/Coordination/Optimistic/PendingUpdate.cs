@@ -16,6 +16,9 @@ internal sealed record PendingUpdate(
     /// <summary>The call's exception, or null after its commit. The task never faults, because a canceled caller would not observe it.</summary>
     public TaskCompletionSource<ExceptionDispatchInfo?> Completion { get; } = new();
 
+    /// <summary>The revision of the commit. Null before it, and if its response was lost.</summary>
+    public long? CommitRevision { get; set; }
+
     /// <summary>The key as the last conflict returned it. Retrying from it saves a read, and so beats the processes that must read first.</summary>
     public RangeResult? ConflictReadResult { get; set; }
 

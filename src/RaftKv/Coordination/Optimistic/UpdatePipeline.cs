@@ -30,7 +30,8 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
     }
 
     /// <summary>Updates a key. The last call of <paramref name="computeNewValue"/> is the one that was committed.</summary>
-    public async ValueTask RunAsync(string key, Func<KeyValue?, byte[]?> computeNewValue, CancellationToken cancellationToken)
+    /// <returns>The revision of the commit, or null if its response was lost.</returns>
+    public async ValueTask<long?> RunAsync(string key, Func<KeyValue?, byte[]?> computeNewValue, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(key);
         cancellationToken.ThrowIfCancellationRequested();
@@ -52,6 +53,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
             Enqueue(updateQueue, update);
             if (await update.Completion.Task.OrCanceled(cancellationToken).InPlace() is { } failure)
                 failure.Throw();
+            return update.CommitRevision;
         }
         finally
         {
@@ -213,11 +215,13 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
             update.Cancellation.ThrowIfCancellationRequested();
             isValueComputed = true;
             Transaction commitTransaction = batch.BuildNextTransaction(KeyRange.Single(update.Key), value, isFirstInBatch);
-            if (await store.TryCommitAsync(commitTransaction, update.Cancellation).ConfigureAwait(false) is { Succeeded: false } conflict)
+            TransactionResult? result = await store.TryCommitAsync(commitTransaction, update.Cancellation).ConfigureAwait(false);
+            if (result is { Succeeded: false })
             {
-                update.ConflictReadResult = conflict.Results is [RangeResult rangeResult] ? rangeResult : null;
+                update.ConflictReadResult = result.Results is [RangeResult rangeResult] ? rangeResult : null;
                 return RequeueOrTimeOut(batch.Queue, update);
             }
+            update.CommitRevision = result?.Revision;
             Complete(update, null);
             return AttemptOutcome.Committed;
         }
