@@ -3,7 +3,7 @@ using System.Text;
 namespace RaftKv.Cli;
 
 /// <summary>Dispatches the command line. If the program is invoked as <c>etcd</c>, it runs the server without a subcommand.</summary>
-public static class CommandLine
+internal static class CommandLine
 {
     // Computed on demand, so that it does not slow down a server's startup.
     private static string Usage => $"""

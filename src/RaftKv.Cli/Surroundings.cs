@@ -7,7 +7,7 @@ namespace RaftKv.Cli;
 /// <param name="Errors">The standard error stream, for the log and error messages.</param>
 /// <param name="Variables">The environment variables.</param>
 /// <param name="Stop">Stops the command, as a signal does.</param>
-public sealed record Surroundings(TextWriter Output, TextWriter Errors, IDictionary Variables, CancellationToken Stop)
+internal sealed record Surroundings(TextWriter Output, TextWriter Errors, IDictionary Variables, CancellationToken Stop)
 {
     /// <summary>Replaces a server's request timeout in tests. As in etcd, no flag sets it apart from the election timeout.</summary>
     internal TimeSpan? ServerRequestTimeout { get; init; }

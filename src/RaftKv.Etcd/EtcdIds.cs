@@ -8,7 +8,7 @@ using RaftKv.Raft;
 namespace RaftKv.Etcd;
 
 /// <summary>Derives member and cluster IDs as etcd does, so that they match what etcd's tools and your scripts expect.</summary>
-public static class EtcdIds
+internal static class EtcdIds
 {
     /// <summary>Derives a member's ID.</summary>
     /// <param name="peerUrls">The member's peer URLs.</param>

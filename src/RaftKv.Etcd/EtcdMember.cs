@@ -5,7 +5,7 @@ namespace RaftKv.Etcd;
 /// <summary>An initial member of the cluster, as clients see it.</summary>
 public sealed class EtcdMember
 {
-    /// <summary>The member's etcd ID. <see cref="EtcdIds.Member"/> derives it as etcd does.</summary>
+    /// <summary>The member's etcd ID, which is derived as in etcd.</summary>
     public required ulong Id { get; init; }
 
     /// <summary>The member's ID in the store, which is derived from <see cref="Id"/>.</summary>

@@ -3,7 +3,7 @@ using System.Net;
 namespace RaftKv.Etcd;
 
 /// <summary>Parses peer URLs in etcd's format.</summary>
-public static class PeerUrl
+internal static class PeerUrl
 {
     /// <summary>Returns the address of a URL such as <c>http://10.0.0.1:2380</c>.</summary>
     /// <returns>The address, or null if the URL is invalid. A valid URL has the scheme http or https, a host, a port and no path.</returns>

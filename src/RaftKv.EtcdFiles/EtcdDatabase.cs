@@ -1,13 +1,11 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 using System.Text;
 using RaftKv.EtcdFiles.Bolt;
 
 namespace RaftKv.EtcdFiles;
 
 /// <summary>The names of etcd's buckets, and the encoding of their entries.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class EtcdDatabase
+internal static class EtcdDatabase
 {
     /// <summary>The versions of keys, by revision.</summary>
     public const string Keys = "key";

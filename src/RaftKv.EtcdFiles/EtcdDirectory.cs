@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 using RaftKv.EtcdFiles.Bolt;
 using RaftKv.EtcdFiles.Log;
@@ -10,8 +9,7 @@ namespace RaftKv.EtcdFiles;
 /// The data directory of a stopped etcd member: its database, and the log entries that the database lacks. The directory is only read. While it is
 /// open, etcd cannot start on it.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class EtcdDirectory : IDisposable
+internal sealed class EtcdDirectory : IDisposable
 {
     /// <summary>The folder of etcd's files within a data directory.</summary>
     public const string MemberFolder = "member";

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.EtcdFiles.Log;
 using RaftKv.EtcdFiles.Members;
 using RaftKv.EtcdFiles.Messages;
@@ -7,8 +6,7 @@ using RaftKv.EtcdFiles.Snapshots;
 namespace RaftKv.EtcdFiles;
 
 /// <summary>Writes the data directory of a new etcd member: a database, and a log whose first entries add the members.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class EtcdDirectoryWriter
+internal static class EtcdDirectoryWriter
 {
     // etcd's ConfChange types.
     private const ulong ConfChangeAddVoter = 0;
@@ -25,13 +23,13 @@ public static class EtcdDirectoryWriter
     /// <param name="progress">Receives the number of bytes written and the total size. May be null.</param>
     /// <exception cref="EtcdFileException">The directory is not empty.</exception>
     public static void Write(
-        string dataDirectory, ulong clusterId, ulong self, IReadOnlyList<EtcdMemberInfo> members, EtcdContent content,
+        string dataDirectory, ulong clusterId, ulong self, IReadOnlyList<EtcdMemberInfo> members, IEtcdContent content,
         Action<long, long>? progress = null) =>
         Write(dataDirectory, clusterId, self, members, content, term: 1, progress);
 
     /// <summary>Writes the directory of a member whose first election follows the given term. Its entries always have term 1.</summary>
     internal static void Write(
-        string dataDirectory, ulong clusterId, ulong self, IReadOnlyList<EtcdMemberInfo> members, EtcdContent content, ulong term,
+        string dataDirectory, ulong clusterId, ulong self, IReadOnlyList<EtcdMemberInfo> members, IEtcdContent content, ulong term,
         Action<long, long>? progress)
     {
         ArgumentNullException.ThrowIfNull(members);

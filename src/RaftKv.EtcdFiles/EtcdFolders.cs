@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 using RaftKv.EtcdFiles.Members;
 using RaftKv.EtcdFiles.Snapshots;
@@ -6,8 +5,7 @@ using RaftKv.EtcdFiles.Snapshots;
 namespace RaftKv.EtcdFiles;
 
 /// <summary>Writes etcd data directories for all members of a cluster.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class EtcdFolders
+internal static class EtcdFolders
 {
     /// <summary>Writes the directories.</summary>
     /// <param name="folder">
@@ -20,12 +18,12 @@ public static class EtcdFolders
     /// <returns>The directories.</returns>
     /// <exception cref="EtcdFileException">A directory is not empty.</exception>
     public static IReadOnlyList<string> Write(
-        string folder, ulong clusterId, IReadOnlyList<EtcdMemberInfo> members, EtcdContent content, Action<long, long>? progress = null) =>
+        string folder, ulong clusterId, IReadOnlyList<EtcdMemberInfo> members, IEtcdContent content, Action<long, long>? progress = null) =>
         Write(folder, clusterId, members, content, term: 1, progress);
 
     /// <summary>Writes the directories of a cluster that has reached a term. Clients such as Patroni refuse a member whose term has fallen.</summary>
     internal static IReadOnlyList<string> Write(
-        string folder, ulong clusterId, IReadOnlyList<EtcdMemberInfo> members, EtcdContent content, ulong term, Action<long, long>? progress)
+        string folder, ulong clusterId, IReadOnlyList<EtcdMemberInfo> members, IEtcdContent content, ulong term, Action<long, long>? progress)
     {
         ArgumentNullException.ThrowIfNull(members);
         if (members is [var soleMember])

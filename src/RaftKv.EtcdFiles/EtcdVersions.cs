@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 using System.Text;
 using RaftKv.EtcdFiles.Bolt;
@@ -6,11 +5,9 @@ using RaftKv.EtcdFiles.Bolt;
 namespace RaftKv.EtcdFiles;
 
 /// <summary>The etcd versions whose files are supported.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class EtcdVersions
+internal static class EtcdVersions
 {
     /// <summary>A supported version. The constant is compiled into programs, so it is never updated. Use <see cref="NewestKnown"/> instead.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
     public const string Newest = "3.6";
 
     /// <summary>The newest supported version. Files of later versions are rejected.</summary>

@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using RaftKv.EtcdFiles.Messages;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
 /// <summary>Iterates over the key versions in an etcd database, in revision order.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class KeyCursor
+internal sealed class KeyCursor
 {
     private readonly BoltFile _database;
     private readonly BoltCursor _entryCursor;

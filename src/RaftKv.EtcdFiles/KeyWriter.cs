@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using RaftKv.EtcdFiles.Sorting;
 using RaftKv.Storage;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
 /// <summary>Encodes key versions in the format of etcd's database.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class KeyWriter
+internal sealed class KeyWriter
 {
     // Room for the field tags and the varints.
     private const int ProtobufOverheadBytesMax = 64;

@@ -30,7 +30,7 @@ public sealed class ClusterMembers
     /// </summary>
     /// <param name="status">Returns the Raft status.</param>
     /// <param name="post">Passes requests to the driver.</param>
-    public ClusterMembers(Func<RaftStatus> status, Action<RequestInput> post)
+    internal ClusterMembers(Func<RaftStatus> status, Action<RequestInput> post)
         : this(status, (change, cancellationToken) => AwaitableMembershipChange.RunAsync(change, status(), post).OrCanceled(cancellationToken))
     {
     }

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
@@ -10,7 +9,7 @@ namespace RaftKv.Node;
 /// A running member, as the layers above it use it: <see cref="RaftNode"/> in production, and a simulated member in tests. The same code therefore
 /// runs on threads and in virtual time.
 /// </summary>
-public interface IRaftNode
+internal interface IRaftNode
 {
     /// <summary>The maximum size of a datagram, in bytes.</summary>
     const int DatagramBytesMax = DatagramFrameCodec.DatagramBytesMax;
@@ -63,10 +62,7 @@ public interface IRaftNode
     /// <inheritdoc cref="RaftNode.WaitForLeaderAsync"/>
     Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>Waits for a leader change that is newer than the one that the caller knows, and returns the newest.</summary>
-    /// <param name="known">The last change that the caller received. With null, the call returns the current one immediately.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <remarks>No change follows <see cref="LeaderChangeReason.MemberStopped"/>.</remarks>
+    /// <inheritdoc cref="RaftNode.WaitForLeaderChangeAsync"/>
     Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
         Task.FromException<LeaderChange>(new NotSupportedException("This IRaftNode implementation does not support WaitForLeaderChangeAsync."));
 
@@ -93,8 +89,11 @@ public interface IRaftNode
         // By default no datagram arrives.
     }
 
-    /// <inheritdoc cref="RaftNode.ServeOperators"/>
-    [EditorBrowsable(EditorBrowsableState.Never)]
+    /// <summary>
+    /// Sets the handler for operator connections on the members' port. They are accepted only over TLS, with
+    /// <see cref="RaftNodeOptions.SharedSecret"/> or a certificate of the cluster. Groups on one host share the handler that was set last.
+    /// </summary>
+    /// <param name="handler">Serves one connection.</param>
     void ServeOperators(OperatorHandler handler)
     {
         // By default no operator connects.

@@ -8,7 +8,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node;
 
 /// <summary>Queries a running cluster on behalf of a node that has not started yet.</summary>
-public static class MemberLookup
+internal static class MemberLookup
 {
     /// <summary>Finds the ID of the member at an address. Use this to start a node that was added by its address.</summary>
     /// <param name="clusterId">The cluster's name.</param>

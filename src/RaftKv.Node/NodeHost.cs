@@ -110,7 +110,7 @@ public sealed class NodeHost : IAsyncDisposable
     /// <param name="openMachine">
     /// Opens the state machine in its directory: <c>store</c> for group 0, and <c>groups/N</c> for group N. The caller disposes of it after the
     /// group, even if starting fails. If it throws <see cref="StorageCorruptException"/> and the state can be rebuilt, the damaged files are renamed
-    /// and it is called again; see <see cref="MachineFiles"/>.
+    /// and it is called again.
     /// </param>
     /// <param name="cancellationToken">Cancels starting.</param>
     /// <inheritdoc cref="StartGroupAsync(GroupId, IReadOnlyCollection{NodeId}, IStateMachine, CancellationToken)"/>

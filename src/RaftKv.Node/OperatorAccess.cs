@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Net;
 using System.Net.Sockets;
 using RaftKv.Node.Transport;
@@ -7,8 +6,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node;
 
 /// <summary>An operator's credentials for the members' port. They are of the same kind as those that members use with each other.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class OperatorAccess
+internal sealed class OperatorAccess
 {
     /// <summary>The cluster's name.</summary>
     public required string ClusterId { get; init; }

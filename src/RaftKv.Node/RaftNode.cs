@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Net;
 using System.Runtime.CompilerServices;
 using RaftKv.Node.Limits;
@@ -87,7 +86,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// <param name="openMachine">
     /// Opens the state machine in the directory <c>store</c>, after the node's directory is locked and verified. The caller disposes of it after the
     /// node, even if starting fails. If it throws <see cref="StorageCorruptException"/> and the state can be rebuilt, the damaged files are renamed
-    /// and it is called again; see <see cref="MachineFiles"/>.
+    /// and it is called again.
     /// </param>
     /// <param name="cancellationToken">Cancels starting.</param>
     /// <exception cref="RaftKvException">The node cannot start; see the message.</exception>
@@ -216,7 +215,10 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     public Task<LeaderTerm> WaitForLeadershipAsync(CancellationToken cancellationToken = default) =>
         _runtime.StatusPublisher.WaitForLeadershipAsync(_runtime.Host.Scheduler, cancellationToken).ToApplication();
 
-    /// <inheritdoc cref="IRaftNode.WaitForLeaderChangeAsync"/>
+    /// <summary>Waits for a leader change that is newer than the one that the caller knows, and returns the newest.</summary>
+    /// <param name="known">The last change that the caller received. With null, the call returns the current one immediately.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <remarks>No change follows <see cref="LeaderChangeReason.MemberStopped"/>.</remarks>
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
         _runtime.StatusPublisher.LeaderTracker.WaitForChangeAsync(known, cancellationToken).ToApplication();
 
@@ -269,7 +271,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// not another member is dropped.
     /// </summary>
     /// <param name="to">The member.</param>
-    /// <param name="datagram">At most <see cref="IRaftNode.DatagramBytesMax"/> bytes. They are not copied, so do not change them.</param>
+    /// <param name="datagram">At most 64 KiB. The bytes are not copied, so do not change them.</param>
     /// <exception cref="ArgumentException">The datagram is too large, and was not sent.</exception>
     public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram)
     {
@@ -283,13 +285,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// <param name="receiver">Called concurrently, with the sender's ID. It must not block.</param>
     public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => _runtime.DatagramReceived = receiver;
 
-    /// <summary>
-    /// Sets the handler for operator connections on the members' port. They are accepted only over TLS, with
-    /// <see cref="RaftNodeOptions.SharedSecret"/> or a certificate of the cluster. Groups on one host share the handler that was set last.
-    /// </summary>
-    /// <param name="handler">Serves one connection.</param>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void ServeOperators(OperatorHandler handler) => _runtime.Host.OperatorRequestHandler = handler;
+    void IRaftNode.ServeOperators(OperatorHandler handler) => _runtime.Host.OperatorRequestHandler = handler;
 
     /// <summary>Returns the recent performance of the disk.</summary>
     public DiskStatus GetDiskStatus()

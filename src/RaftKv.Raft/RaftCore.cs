@@ -312,7 +312,7 @@ public sealed class RaftCore
     /// <see cref="Receive"/> while a snapshot is being installed: on a slow disk that takes longer than the leader's quorum check allows.
     /// </summary>
     /// <returns>The response, which may be sent at once, or null if the heartbeat is to be dropped.</returns>
-    public HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat)
+    internal HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat)
     {
         ArgumentNullException.ThrowIfNull(heartbeat);
         return _runner.RespondDuringSnapshotInstall(heartbeat);
@@ -360,7 +360,9 @@ public sealed class RaftCore
     /// Reports that this leader's links hold up its commits, and which links between other members do much better. If those connect a quorum, the
     /// leader hands over to one of its members that has every committed entry. The report is valid for five election timeouts.
     /// </summary>
-    /// <remarks>The handover waits for no entries. Let its <see cref="TimeoutNow"/> pass the messages that are queued for the successor.</remarks>
+    /// <remarks>
+    /// The handover waits for no entries. Let its <see cref="MessageKind.TimeoutNow"/> pass the messages that are queued for the successor.
+    /// </remarks>
     /// <param name="links">The faster links, each in one direction. The core keeps the set, so do not change it.</param>
     public void ReportFasterLinks(IReadOnlySet<(NodeId From, NodeId To)> links)
     {

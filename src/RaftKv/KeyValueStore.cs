@@ -93,8 +93,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ObjectOperations ReplicatedObjects => _components.ObjectOperations;
 
     /// <summary>Collects diagnostic data from all members, for <c>raftkv doctor</c> and the console.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public StoreDiagnostics Diagnostics => _components.Diagnostics;
+    internal StoreDiagnostics Diagnostics => _components.Diagnostics;
 
     /// <summary>The current leader, or null if this member knows of none.</summary>
     public NodeId? Leader => _node.Leader;
@@ -209,8 +208,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <param name="node">The node. Disposing the store stops it.</param>
     /// <param name="machine">The node's state machine. Disposing the store closes it.</param>
     /// <param name="options">The store's limits, timeouts and history retention. The settings that configure a node are ignored.</param>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static KeyValueStore Over(IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
+    internal static KeyValueStore Over(IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
     {
         ArgumentNullException.ThrowIfNull(node);
         ArgumentNullException.ThrowIfNull(machine);
@@ -637,9 +635,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// Whether to read the local copy without contacting the leader. This works without a quorum, but may return stale data.
     /// </param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    [EditorBrowsable(EditorBrowsableState.Never)]
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
-    public async ValueTask<StoreImage> OpenImageAsync(bool serializable = false, CancellationToken cancellationToken = default)
+    internal async ValueTask<StoreImage> OpenImageAsync(bool serializable = false, CancellationToken cancellationToken = default)
     {
         await PrepareReadAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
         return _reader.OpenImage();

@@ -237,7 +237,7 @@ internal sealed class LazyRaftNode : IStoreNode
             RevisionAtOpen = _machine.RevisionSignal.Revision;
             _node = node;
             if (_operatorHandler is { } operatorHandler)
-                node.ServeOperators(operatorHandler);
+                ((IRaftNode)node).ServeOperators(operatorHandler);
             OnOpened?.Invoke();
             _openResult.TrySetResult(node);
             _openedSignal.TrySetResult();

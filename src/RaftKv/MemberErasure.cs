@@ -8,7 +8,7 @@ public sealed class MemberErasure
     /// <summary>The member's ID.</summary>
     public required NodeId NodeId { get; init; }
 
-    /// <summary>The member's name for operators (<see cref="Diagnostics.StoreDiagnostics.NameOf"/>).</summary>
+    /// <summary>The member's name for operators.</summary>
     public required string Name { get; init; }
 
     /// <summary>Whether the member has erased its files, apart from <see cref="Remainders"/>.</summary>

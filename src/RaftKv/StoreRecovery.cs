@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Backups;
 using RaftKv.Commands;
 using RaftKv.Encryption;
@@ -171,8 +170,7 @@ public static class StoreRecovery
     /// With <see cref="RaftKvError.WrongDirectory"/>, the directory is not empty, and is unchanged. With <see cref="RaftKvError.Storage"/>, the disk
     /// is full or has failed. Other errors are <see cref="RaftKvError.DirectoryLocked"/> and <see cref="RaftKvError.InvalidOptions"/>.
     /// </exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static void Found(
+    internal static void Found(
         KeyValueStoreOptions options, IReadOnlyCollection<NodeId> learners, Func<StoreLoad, (LogPosition Known, Term Term)> fill) =>
         FoundFromLoad(options, learners, fill, getRestoredRevision: null);
 

@@ -3,7 +3,12 @@ using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Runtime.Intrinsics.X86;
 
+// RaftKv.Node sees the internals of both Raft and Storage, so their copies need different names.
+#if RAFT_CORE
+namespace RaftKv.Raft;
+#else
 namespace RaftKv;
+#endif
 
 /// <summary>Computes CRC-32C (Castagnoli), with the CPU's instruction where available.</summary>
 /// <remarks>

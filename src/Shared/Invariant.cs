@@ -1,7 +1,12 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 
+// RaftKv.Node sees the internals of both Raft and Storage, so their copies need different names.
+#if RAFT_CORE
+namespace RaftKv.Raft;
+#else
 namespace RaftKv;
+#endif
 
 /// <summary>
 /// Checks conditions that only a bug can violate. The checks always run, and cost no more than a comparison. Audits of whole structures use the same

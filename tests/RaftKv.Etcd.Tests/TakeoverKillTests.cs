@@ -100,11 +100,11 @@ public sealed class TakeoverKillTests
         }
     }
 
-    private sealed class ManyKeys : EtcdContent
+    private sealed class ManyKeys : IEtcdContent
     {
-        public override IReadOnlyDictionary<string, byte[]> Meta { get; } = new Dictionary<string, byte[]>();
+        public IReadOnlyDictionary<string, byte[]> Meta { get; } = new Dictionary<string, byte[]>();
 
-        public override void Write(string bucket, BoltWriter writer)
+        public void Write(string bucket, BoltWriter writer)
         {
             if (bucket != EtcdDatabase.Keys)
                 return;

@@ -123,11 +123,11 @@ public sealed class TakeoverSpaceTests : IDisposable
         return seats;
     }
 
-    private sealed class RandomValues : EtcdContent
+    private sealed class RandomValues : IEtcdContent
     {
-        public override IReadOnlyDictionary<string, byte[]> Meta { get; } = new Dictionary<string, byte[]>();
+        public IReadOnlyDictionary<string, byte[]> Meta { get; } = new Dictionary<string, byte[]>();
 
-        public override void Write(string bucket, BoltWriter writer)
+        public void Write(string bucket, BoltWriter writer)
         {
             if (bucket != EtcdDatabase.Keys)
                 return;

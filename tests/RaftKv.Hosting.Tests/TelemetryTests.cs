@@ -9,7 +9,7 @@ using RaftKv.Hosting.Tests.Nodes;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>What is told to listeners that are set up by <see cref="RaftKvTelemetry"/>, as OpenTelemetry's are.</summary>
+/// <summary>What is told to listeners that subscribe by name, as OpenTelemetry's do.</summary>
 public sealed class TelemetryTests
 {
     // Listeners hear the whole process, where other tests have clients and servers.
@@ -22,14 +22,14 @@ public sealed class TelemetryTests
         using MeterListener metrics = new();
         metrics.InstrumentPublished = (instrument, _) =>
         {
-            if (instrument.Meter.Name.StartsWith(RaftKvTelemetry.Meters.TrimEnd('*'), StringComparison.Ordinal))
+            if (instrument.Meter.Name.StartsWith("RaftKv", StringComparison.Ordinal))
                 meters[instrument.Meter.Name] = true;
         };
         metrics.Start();
         ConcurrentQueue<string> activities = [];
         using ActivityListener traces = new()
         {
-            ShouldListenTo = source => source.Name == RaftKvTelemetry.ActivitySource,
+            ShouldListenTo = source => source.Name == "RaftKv.Node",
             Sample = (ref ActivityCreationOptions<ActivityContext> _) => ActivitySamplingResult.AllData,
             ActivityStopped = activity => activities.Enqueue(activity.OperationName),
         };

@@ -107,9 +107,20 @@ public sealed class ArrowTests
     {
         // The program has no test project. Its flags and commands are enumerated beside the settings of applications.
         // The tests of the etcd API and of the client run its server in their own process.
-        "RaftKv.Cli" => ["RaftKv.Hosting.Tests", "RaftKv.Etcd.Tests", "RaftKv.Client.Tests", "RaftKv.Tests.Support.Servers"],
-        // The simulations of membership, objects and jobs need the internals of both their project and the simulator.
-        "RaftKv.Testing" => ["RaftKv.Node.Tests", "RaftKv.Tests", "RaftKv.Hosting.Tests", "RaftKv.Simulator", "RaftKv.Tests.Support.Stores"],
+        // The benchmarks measure single layers, and Writer stores the test data of a release.
+        "RaftKv.Cli" =>
+        [
+            "RaftKv.Hosting.Tests", "RaftKv.Etcd.Tests", "RaftKv.Client.Tests", "RaftKv.Released.Tests", "RaftKv.Tests.Support.Servers",
+            "RaftKv.Load", "Writer",
+        ],
+        // The tests of every layer use the simulated disk, network or members.
+        "RaftKv.Testing" =>
+        [
+            "RaftKv.Storage.Tests", "RaftKv.Node.Tests", "RaftKv.Tests", "RaftKv.Client.Tests", "RaftKv.Hosting.Tests", "RaftKv.Etcd.Tests",
+            "RaftKv.Network.Tests", "RaftKv.CustomStateMachine.Tests", "RaftKv.Testing.Tests", "RaftKv.Simulator", "RaftKv.Tests.Support.Stores",
+        ],
+        // The contenders for a lock compare their times on the node's clock.
+        "RaftKv.Node" => ["RaftKv.Node.Tests", "RaftKv.LockRounds"],
         // The operations on jobs are also tested against replicas of the last release.
         "RaftKv.Hosting" => ["RaftKv.Hosting.Tests", "RaftKv.Simulator", "RaftKv.Released.Tests"],
         // The backup targets are tested against emulators in network namespaces.

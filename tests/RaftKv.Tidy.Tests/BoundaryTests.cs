@@ -59,9 +59,9 @@ public sealed class BoundaryTests
             return method.Name is "FromResult" or "FromException" or "FromCanceled" or "get_CompletedTask" ? [] : [NameOf(method)];
         if (method.GetCustomAttribute<AsyncStateMachineAttribute>()?.StateMachineType is { } machine)
             return machine.GetFields(Declared).Any(field => IsLibraryAwaiter(field.FieldType)) ? [NameOf(method)] : [];
-        // The implementations of a public interface are checked themselves.
+        // The implementations of a public interface are checked themselves, and so is RaftNode, which is behind every IRaftNode.
         if (method.IsAbstract)
-            return method.DeclaringType!.IsVisible ? [] : [NameOf(method)];
+            return method.DeclaringType is { IsVisible: true } or { Name: "IRaftNode" } ? [] : [NameOf(method)];
         MemberInfo[] used = [.. TypeUses.MembersUsedBy(method)];
         if (used.Any(member => member.Name is "ToApplication" or "WithCurrentStatus"))
             return [];

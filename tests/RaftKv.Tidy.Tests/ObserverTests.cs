@@ -13,7 +13,7 @@ public sealed partial class ObserverTests
     ];
 
     // Each of these passes its logger to GuardedLogger.Wrap.
-    private static readonly string[] PublicLoggerInputs = ["PemCertificateSource.PemCertificateSource(", "TcpTransportOptions.Logger."];
+    private static readonly string[] PublicLoggerInputs = ["PemCertificateSource.PemCertificateSource("];
 
     [Fact]
     public void Loggers_meters_and_activities_are_used_only_through_their_guards() => Offenders.None(

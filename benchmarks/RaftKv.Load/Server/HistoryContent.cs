@@ -10,11 +10,11 @@ namespace RaftKv.Load.Server;
 /// <param name="revisions">How many puts there were.</param>
 /// <param name="keys">How many keys.</param>
 /// <param name="valueBytes">How long each value is.</param>
-internal sealed class HistoryContent(int revisions, int keys, int valueBytes) : EtcdContent
+internal sealed class HistoryContent(int revisions, int keys, int valueBytes) : IEtcdContent
 {
-    public override IReadOnlyDictionary<string, byte[]> Meta { get; } = new Dictionary<string, byte[]>();
+    public IReadOnlyDictionary<string, byte[]> Meta { get; } = new Dictionary<string, byte[]>();
 
-    public override void Write(string bucket, BoltWriter writer)
+    public void Write(string bucket, BoltWriter writer)
     {
         if (bucket != EtcdDatabase.Keys)
             return;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Security.Cryptography;
 using Google.Protobuf;
 using Grpc.Core;
@@ -110,8 +109,7 @@ public sealed class ClusterAdministration
     /// <param name="withHashes">Whether each member also hashes its store, which is slow.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>: the server is etcd or an older release.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken = default)
+    internal async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken = default)
     {
         FactsRequest request = new() { WithHashes = withHashes };
         return (await CallRaftKvExtensionAsync(

@@ -7,7 +7,7 @@ namespace RaftKv.Etcd.Clients;
 
 /// <summary>A connection to one RaftKv or etcd server, with the few calls that tools need. It wraps a <see cref="RaftKvClient"/>.</summary>
 /// <remarks>It is thread-safe. A failed call throws <see cref="IOException"/> with the member's address and its error.</remarks>
-public sealed class EtcdConnection : IDisposable
+internal sealed class EtcdConnection : IDisposable
 {
     private readonly RaftKvClient _client;
 

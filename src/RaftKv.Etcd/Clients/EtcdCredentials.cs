@@ -1,7 +1,7 @@
 namespace RaftKv.Etcd.Clients;
 
 /// <summary>A client's credentials and trusted CAs.</summary>
-public sealed record EtcdCredentials
+internal sealed record EtcdCredentials
 {
     /// <summary>A PEM file with the CA certificates that the server's certificate is verified against.</summary>
     /// <value>Default null, for the system's trust store.</value>

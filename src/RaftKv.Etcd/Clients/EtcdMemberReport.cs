@@ -12,6 +12,6 @@ namespace RaftKv.Etcd.Clients;
 /// <param name="StoreBytesUsed">The number of bytes of the store that are in use.</param>
 /// <param name="IsLearner">Whether the member is a learner, which does not vote.</param>
 /// <param name="Errors">The errors that the member reports, such as active alarms.</param>
-public sealed record EtcdMemberReport(
+internal sealed record EtcdMemberReport(
     ulong ClusterId, ulong Id, string Version, ulong Leader, ulong Term, ulong Applied, long Revision, long StoreBytes, long StoreBytesUsed,
     bool IsLearner, IReadOnlyList<string> Errors);

@@ -21,7 +21,7 @@ namespace RaftKv.Etcd.Snapshots;
 /// <param name="cancellationToken">Cancels reading with <see cref="OperationCanceledException"/>.</param>
 /// <param name="sortBytesMax">The memory limit for sorting, or null for a share of the machine's memory.</param>
 internal sealed class StoreImageToEtcdAdapter(StoreImage image, string temporaryFolder, CancellationToken cancellationToken, int? sortBytesMax = null)
-    : EtcdContent, IDisposable
+    : IEtcdContent, IDisposable
 {
     private const int VersionsPerCancelCheck = 1024;
 
@@ -37,7 +37,7 @@ internal sealed class StoreImageToEtcdAdapter(StoreImage image, string temporary
     private int _versionCount;
 
     /// <inheritdoc/>
-    public override IReadOnlyDictionary<string, byte[]> Meta { get; } = CreateCompactionMeta(image.CompactedRevision);
+    public IReadOnlyDictionary<string, byte[]> Meta { get; } = CreateCompactionMeta(image.CompactedRevision);
 
     /// <summary>The cluster ID.</summary>
     public ulong ClusterId => _members.ClusterID;
@@ -56,7 +56,7 @@ internal sealed class StoreImageToEtcdAdapter(StoreImage image, string temporary
     ];
 
     /// <inheritdoc/>
-    public override void Write(string bucket, BoltWriter writer)
+    public void Write(string bucket, BoltWriter writer)
     {
         switch (bucket)
         {

@@ -7,7 +7,7 @@ using RaftKv.Images;
 namespace RaftKv.Etcd.Takeover;
 
 /// <summary>Exports a store as etcd data directories, to migrate back to etcd.</summary>
-public static class EtcdExport
+internal static class EtcdExport
 {
     /// <summary>Writes a data directory for each member. The cluster and its members keep their IDs, and the term does not fall.</summary>
     /// <param name="store">A member's store.</param>

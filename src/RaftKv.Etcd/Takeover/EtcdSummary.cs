@@ -7,7 +7,7 @@ using RaftKv.Images;
 namespace RaftKv.Etcd.Takeover;
 
 /// <summary>A summary of the state that etcd clients can change: keys, users and members.</summary>
-public sealed class EtcdSummary
+internal sealed class EtcdSummary
 {
     internal EtcdSummary(long revision, ReadOnlyMemory<byte> authRecord, ReadOnlyMemory<byte> memberListRecord)
     {

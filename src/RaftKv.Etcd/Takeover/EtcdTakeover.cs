@@ -34,13 +34,13 @@ public static class EtcdTakeover
     /// </remarks>
     /// <exception cref="EtcdFileException">The etcd directory is damaged, or contains unsupported data.</exception>
     /// <exception cref="RaftKvException">The new directory could not be created. See <see cref="StoreRecovery.Found"/>.</exception>
-    public static void Run(EtcdDirectory source, KeyValueStoreOptions options, TimeSpan leaseTimeMin, Action<long>? progress = null) =>
+    internal static void Run(EtcdDirectory source, KeyValueStoreOptions options, TimeSpan leaseTimeMin, Action<long>? progress = null) =>
         Load(source, options, leaseTimeMin, progress);
 
     /// <summary>Creates the member's directory like <see cref="Run"/>, and returns a summary of its content.</summary>
     /// <inheritdoc cref="Run"/>
     /// <returns>The member's state, assuming that its whole log is committed.</returns>
-    public static EtcdSummary Load(EtcdDirectory source, KeyValueStoreOptions options, TimeSpan leaseTimeMin, Action<long>? progress = null)
+    internal static EtcdSummary Load(EtcdDirectory source, KeyValueStoreOptions options, TimeSpan leaseTimeMin, Action<long>? progress = null)
     {
         ArgumentNullException.ThrowIfNull(source);
         EtcdSummary? summary = null;
@@ -79,7 +79,7 @@ public static class EtcdTakeover
     /// <param name="revisionBump">How far to raise the revision. Earlier revisions count as compacted. Use the same value for all members.</param>
     /// <returns>The revision at which the member starts.</returns>
     /// <exception cref="EtcdFileException">The snapshot is damaged, is from a newer etcd, or contains unsupported data.</exception>
-    /// <exception cref="RaftKvException">The new directory could not be created. See <see cref="StoreRecovery.Found"/>.</exception>
+    /// <exception cref="RaftKvException">The new directory could not be created.</exception>
     public static long Restore(EtcdSnapshotFile snapshot, KeyValueStoreOptions options, long revisionBump = StoreRecovery.RevisionBump)
     {
         ArgumentNullException.ThrowIfNull(snapshot);

@@ -1,11 +1,9 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
 /// <summary>Iterates over the entries of a bucket in key order.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BoltCursor
+internal sealed class BoltCursor
 {
     // A tree of 2^63 pages with two children per branch has this depth, so a deeper one is corrupt.
     private const int DepthMax = 64;

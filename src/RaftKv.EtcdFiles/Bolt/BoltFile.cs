@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
 
@@ -9,8 +8,7 @@ namespace RaftKv.EtcdFiles.Bolt;
 /// <remarks>
 /// Pages are read on demand, so memory use does not depend on the file size. Page references are validated before they are followed.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BoltFile : IDisposable
+internal sealed class BoltFile : IDisposable
 {
     private const int PageBytesMin = 1024;
     private const int PageBytesMax = 64 * 1024;

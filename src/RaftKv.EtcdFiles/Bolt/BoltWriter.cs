@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
@@ -11,8 +10,7 @@ namespace RaftKv.EtcdFiles.Bolt;
 /// The meta pages come first, but refer to pages at the end. So writing takes two passes over the same entries: <see cref="Measure"/> computes the
 /// layout, and <see cref="Write"/> writes the file.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BoltWriter : IBoltEntrySink, IDisposable
+internal sealed class BoltWriter : IBoltEntrySink, IDisposable
 {
     /// <summary>The size of a page.</summary>
     public const int PageBytes = 4096;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 using System.Text.RegularExpressions;
 using RaftKv.EtcdFiles.Messages;
@@ -7,8 +6,7 @@ namespace RaftKv.EtcdFiles.Log;
 
 /// <summary>The write-ahead log of an etcd member, read from start to end.</summary>
 /// <remarks>A member that receives a snapshot continues in the same file. Only the entries after that snapshot are then valid.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class EtcdLog
+internal sealed class EtcdLog
 {
     private readonly string _folder;
     private readonly List<EtcdLogEntry> _entries = [];

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace RaftKv.EtcdFiles.Log;
 
 /// <summary>An entry of etcd's log.</summary>
@@ -7,5 +5,4 @@ namespace RaftKv.EtcdFiles.Log;
 /// <param name="Index">The entry's index.</param>
 /// <param name="IsConfiguration">Whether the entry is a configuration change instead of a request.</param>
 /// <param name="Data">The payload. It is empty for a new leader's first entry.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record EtcdLogEntry(ulong Term, ulong Index, bool IsConfiguration, ReadOnlyMemory<byte> Data);
+internal sealed record EtcdLogEntry(ulong Term, ulong Index, bool IsConfiguration, ReadOnlyMemory<byte> Data);

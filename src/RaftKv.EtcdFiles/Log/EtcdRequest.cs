@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.EtcdFiles.Messages;
 
 namespace RaftKv.EtcdFiles.Log;
@@ -6,8 +5,7 @@ namespace RaftKv.EtcdFiles.Log;
 /// <summary>
 /// Classifies the requests in etcd's log. Up to 3.5, there are two formats: v3, and the older v2, which always encodes all its fields.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class EtcdRequest
+internal static class EtcdRequest
 {
     internal const int ClusterVersionSetFieldNumber = 1300;
     internal const int MemberAttributesFieldNumber = 1301;

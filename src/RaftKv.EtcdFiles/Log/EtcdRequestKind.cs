@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace RaftKv.EtcdFiles.Log;
 
 /// <summary>The kind of request in an entry, which determines the code that handles it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum EtcdRequestKind
+internal enum EtcdRequestKind
 {
     /// <summary>An entry that changes nothing, such as a new leader's first entry or a read.</summary>
     None,

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace RaftKv.EtcdFiles.Members;
 
 /// <summary>A member of an etcd cluster.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record EtcdMemberInfo
+internal sealed record EtcdMemberInfo
 {
     /// <summary>The member's ID.</summary>
     public required ulong Id { get; init; }

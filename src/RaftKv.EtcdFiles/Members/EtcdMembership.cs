@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 using System.Text.Json;
 using RaftKv.EtcdFiles.Log;
@@ -7,8 +6,7 @@ using RaftKv.EtcdFiles.Messages;
 namespace RaftKv.EtcdFiles.Members;
 
 /// <summary>The membership of an etcd cluster, updated by applying its log entries.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class EtcdMembership
+internal sealed class EtcdMembership
 {
     private const string MembersPath = "/0/members/";
     private const string AttributesSuffix = "/attributes";

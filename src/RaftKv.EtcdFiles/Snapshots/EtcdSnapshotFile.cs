@@ -5,7 +5,7 @@ using RaftKv.EtcdFiles.Bolt;
 namespace RaftKv.EtcdFiles.Snapshots;
 
 /// <summary>An etcd snapshot, which is a database followed by its digest. A database that was copied from a data directory has no digest.</summary>
-public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
+public sealed class EtcdSnapshotFile : IEtcdContent, IDisposable
 {
     private const int DigestBytes = 32;
     private const int SectorBytes = 512;
@@ -28,11 +28,10 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
         _metaBucket["scheduledCompactRev"] = revisionKey;
     }
 
-    /// <inheritdoc/>
-    public override IReadOnlyDictionary<string, byte[]> Meta => _metaBucket;
+    IReadOnlyDictionary<string, byte[]> IEtcdContent.Meta => _metaBucket;
 
     /// <summary>The database as it is in the file, with no revisions skipped.</summary>
-    public BoltFile Database => _database;
+    internal BoltFile Database => _database;
 
     /// <summary>Opens a snapshot.</summary>
     /// <param name="path">The file.</param>
@@ -84,10 +83,8 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
         return new EtcdSnapshotStatus(hash, revision, entryCount, _database.UsedBytes);
     }
 
-    /// <inheritdoc/>
-    public override void Write(string bucket, BoltWriter writer)
+    void IEtcdContent.Write(string bucket, BoltWriter writer)
     {
-        ArgumentNullException.ThrowIfNull(writer);
         BoltCursor cursor = _database.Read(bucket);
         while (cursor.MoveNext())
             writer.Add(cursor.Key, cursor.Value);

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 using System.Globalization;
 using System.Text;
 using RaftKv.EtcdFiles.Bolt;
@@ -8,10 +7,9 @@ using RaftKv.EtcdFiles.Members;
 namespace RaftKv.EtcdFiles.Snapshots;
 
 /// <summary>Writes databases and snapshots of etcd.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class EtcdSnapshotWriter
+internal sealed class EtcdSnapshotWriter
 {
-    private readonly EtcdContent _content;
+    private readonly IEtcdContent _content;
     private readonly IReadOnlyList<EtcdMemberInfo> _members;
 
     /// <summary>Creates a writer, and measures the content to determine its length.</summary>
@@ -19,7 +17,7 @@ public sealed class EtcdSnapshotWriter
     /// <param name="members">
     /// The members, if the database is for a new data directory. Pass none for a snapshot, because a restore defines its own members.
     /// </param>
-    public EtcdSnapshotWriter(EtcdContent content, IReadOnlyList<EtcdMemberInfo> members)
+    public EtcdSnapshotWriter(IEtcdContent content, IReadOnlyList<EtcdMemberInfo> members)
     {
         ArgumentNullException.ThrowIfNull(content);
         ArgumentNullException.ThrowIfNull(members);

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.EtcdFiles.Bolt;
 
 namespace RaftKv.EtcdFiles.Sorting;
@@ -8,8 +7,7 @@ namespace RaftKv.EtcdFiles.Sorting;
 /// duplicates. Sorted runs stay in memory while all sorters together use at most a quarter of the machine's memory. Further runs go to a temporary
 /// file.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class VersionSorter : IBoltEntrySink, IDisposable
+internal sealed class VersionSorter : IBoltEntrySink, IDisposable
 {
     private const int DefaultRunBytes = 16 << 20;
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -16,8 +15,7 @@ namespace RaftKv.Node.Driver;
 /// the machine format at that entry. Null if the state machine is not an <see cref="IAttestedMachine"/>.
 /// </param>
 /// <remarks>Not thread-safe.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class CommandApplier(
+internal sealed class CommandApplier(
     IStateMachine machine,
     NodeId self,
     long session,

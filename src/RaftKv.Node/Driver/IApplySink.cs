@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>Accepts work for the state machine. No call blocks; each result comes back to the driver as an input.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IApplySink
+internal interface IApplySink
 {
     /// <summary>
     /// Applies entries after all earlier ones and responds with <see cref="AppliedInput"/>. The core bounds the bytes in flight. The sink does not

@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>Accepts the driver's work for the log. No call blocks; each result comes back to the driver as an input.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface ILogSink
+internal interface ILogSink
 {
     /// <summary>
     /// Makes a Ready's batch durable, sends its <see cref="Ready.SendAfterPersist"/>, and then responds with <see cref="PersistedInput"/>. Readys are

@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>Receives a driver's events. The driver's behavior does not depend on it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface INodeObserver
+internal interface INodeObserver
 {
     /// <summary>The core has raised an event.</summary>
     void Happened(RaftEvent happening);

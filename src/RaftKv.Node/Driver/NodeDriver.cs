@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
@@ -13,8 +12,7 @@ namespace RaftKv.Node.Driver;
 /// Not thread-safe. Safety does not depend on which thread runs the work: votes and acknowledgements travel inside the <see cref="Ready"/> passed to
 /// <see cref="ILogSink.Persist"/>, and are sent only after its write is durable.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class NodeDriver
+internal sealed class NodeDriver
 {
     // Larger than any election timeout.
     private const int CampaignTicksMax = 100_000;

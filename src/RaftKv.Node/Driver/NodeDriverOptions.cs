@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>The configuration of a node's driver.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class NodeDriverOptions
+internal sealed class NodeDriverOptions
 {
     internal const long ReleaseEntriesMinDefault = 4096;
 

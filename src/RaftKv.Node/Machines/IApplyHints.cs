@@ -1,12 +1,9 @@
-using System.ComponentModel;
-
 namespace RaftKv.Node;
 
 /// <summary>
 /// Lets the node save thread switches for the key-value state machine. Both methods are called on the node's loop, so they must not block.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IApplyHints
+internal interface IApplyHints
 {
     /// <summary>Whether the state is being watched, or was read since the last call. If not, a follower applies in larger batches.</summary>
     bool TakeObserved();

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -7,7 +6,6 @@ namespace RaftKv.Node.Driver;
 /// <param name="group">The group.</param>
 /// <param name="position">The attestation entry that specifies the slice.</param>
 /// <param name="digest">The digest of the slice at that entry.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class AttestationNotice(GroupId group, LogPosition position, ReadOnlyMemory<byte> digest)
 {
     /// <summary>The group.</summary>

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Persistence;
@@ -10,8 +9,7 @@ namespace RaftKv.Node.Persistence;
 /// A known position of this log, at the last missing entry or right after it. Any log that contains this position has exactly the missing entries
 /// (Raft 5.3, Log Matching).
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct LogHole(LogIndex First, LogIndex Last, LogPosition Anchor)
+internal readonly record struct LogHole(LogIndex First, LogIndex Last, LogPosition Anchor)
 {
     /// <summary>Describes the range.</summary>
     public override string ToString() => First == Last ? $"entry {First}" : $"entries {First} to {Last}";

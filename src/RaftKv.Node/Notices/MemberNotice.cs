@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -9,7 +8,6 @@ namespace RaftKv.Node.Driver;
 /// <param name="Index">The entry that carries the configuration.</param>
 /// <param name="IsCommitted">Whether the sender knows that the configuration is committed.</param>
 /// <param name="Configuration">The configuration.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record MemberNotice(GroupId Group, LogIndex Index, bool IsCommitted, Configuration Configuration)
 {
     /// <summary>

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 
@@ -8,8 +7,7 @@ namespace RaftKv.Node.Driver;
 /// <param name="group">The group.</param>
 /// <param name="hole">The requested range.</param>
 /// <param name="entries">A prefix of the requested entries, or none if the sender does not have them.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class RepairAnswer(GroupId group, LogHole hole, ReadOnlyMemory<Entry> entries) : RepairNotice(group)
+internal sealed class RepairAnswer(GroupId group, LogHole hole, ReadOnlyMemory<Entry> entries) : RepairNotice(group)
 {
     /// <summary>The requested range.</summary>
     public LogHole Hole { get; } = hole;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 
@@ -7,8 +6,7 @@ namespace RaftKv.Node.Driver;
 /// <summary>A request for missing entries, sent by a member whose log is damaged.</summary>
 /// <param name="group">The group.</param>
 /// <param name="hole">The missing entries.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class RepairAsk(GroupId group, LogHole hole) : RepairNotice(group)
+internal sealed class RepairAsk(GroupId group, LogHole hole) : RepairNotice(group)
 {
     /// <summary>The missing entries.</summary>
     public LogHole Hole { get; } = hole;

@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>A message outside Raft by which members repair a damaged log. The set of subclasses is closed.</summary>
 /// <param name="group">The group.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class RepairNotice(GroupId group)
 {
     /// <summary>The group.</summary>

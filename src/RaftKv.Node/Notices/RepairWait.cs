@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -7,5 +6,4 @@ namespace RaftKv.Node.Driver;
 /// Reports that the sender's log cannot be repaired. The sender stays out of Raft until the group has a leader without it, and is then readmitted.
 /// </summary>
 /// <param name="group">The group.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class RepairWait(GroupId group) : RepairNotice(group);
+internal sealed class RepairWait(GroupId group) : RepairNotice(group);

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -8,8 +7,7 @@ namespace RaftKv.Node.Driver;
 /// <param name="position">The attestation entry that specifies the slice.</param>
 /// <param name="incarnation">The member's incarnation.</param>
 /// <param name="digest">The member's digest.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class SliceNotice(GroupId group, LogPosition position, long incarnation, ReadOnlyMemory<byte> digest)
+internal sealed class SliceNotice(GroupId group, LogPosition position, long incarnation, ReadOnlyMemory<byte> digest)
     : AttestationNotice(group, position, digest)
 {
     /// <summary>The member's incarnation, which identifies its disk.</summary>

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -7,6 +6,5 @@ namespace RaftKv.Node.Driver;
 /// <param name="group">The group.</param>
 /// <param name="position">The attestation entry that specifies the slice.</param>
 /// <param name="digest">The majority's digest; not empty.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class VerdictNotice(GroupId group, LogPosition position, ReadOnlyMemory<byte> digest)
+internal sealed class VerdictNotice(GroupId group, LogPosition position, ReadOnlyMemory<byte> digest)
     : AttestationNotice(group, position, digest);

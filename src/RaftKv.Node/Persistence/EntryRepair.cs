@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
@@ -8,8 +7,7 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Node.Persistence;
 
 /// <summary>Repairs or discards a group's damaged log. Call it only from the thread that writes the log.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class EntryRepair
+internal sealed class EntryRepair
 {
     // The size limit of one repair response.
     private const long ResponseBytesMax = 1024 * 1024;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -11,8 +10,7 @@ namespace RaftKv.Node.Persistence;
 /// Use <see cref="Write"/>, <see cref="Stage"/>, <see cref="Release"/>, <see cref="Repair"/> and <see cref="Replacement"/> from one thread at a time.
 /// <see cref="Read"/> may run concurrently with them.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class EntryStore
+internal sealed class EntryStore
 {
     private const long ReadBytesMax = 4 * 1024 * 1024;
 

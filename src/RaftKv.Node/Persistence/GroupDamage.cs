@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Wal;
@@ -6,8 +5,7 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Node.Persistence;
 
 /// <summary>The damage in one group's log that still needs repair.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class GroupDamage
+internal sealed class GroupDamage
 {
     private const int LocationsListedMax = 4;
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -10,8 +9,7 @@ namespace RaftKv.Node.Persistence;
 /// The log's part in replacing the state and the log with a snapshot, because this member lags or its state is untrusted. Call it only from the
 /// thread that writes the log.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StateReplacement
+internal sealed class StateReplacement
 {
     private readonly RaftGroupLog _groupLog;
     private readonly WalBatch _batch = new();

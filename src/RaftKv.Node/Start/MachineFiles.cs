@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Storage;
@@ -11,8 +10,7 @@ namespace RaftKv.Node.Persistence;
 /// All files in its directory and subdirectories are renamed, and the state is rebuilt from another member, or from the log if that is complete.
 /// The log first marks the state as untrusted, so whatever is opened after a crash is replaced too.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class MachineFiles
+internal static class MachineFiles
 {
     /// <summary>The suffix that is added to the names of damaged files. Only the latest set of such files is kept.</summary>
     public const string AsideSuffix = ".damaged";

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Node.Start;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
@@ -9,8 +8,7 @@ namespace RaftKv.Node.Persistence;
 /// <summary>Opens a member's log, which other members may have to repair.</summary>
 /// <param name="Log">The log.</param>
 /// <param name="Unreadable">Why the previous log was unreadable and has just been quarantined (renamed), or null if it was readable.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unreadable)
+internal sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unreadable)
 {
     /// <summary>An empty file that represents a lost log. It counts as a quarantined segment, so the log that replaces it is not trusted.</summary>
     internal const string LostLogFileName = "missing" + QuarantineSuffix;

@@ -11,7 +11,7 @@ namespace RaftKv.Node;
 /// those of <see cref="TimeProvider.System"/>. A timer that is due during sleep fires afterwards. A 32-bit process also gets the
 /// timestamps of <see cref="TimeProvider.System"/>.
 /// </remarks>
-public sealed partial class ContinuousClock : TimeProvider
+internal sealed partial class ContinuousClock : TimeProvider
 {
     private const long NanosecondsPerSecond = 1_000_000_000;
 

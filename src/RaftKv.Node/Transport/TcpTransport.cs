@@ -13,7 +13,7 @@ namespace RaftKv.Node.Transport;
 /// The TCP transport. Messages use one connection for each pair of members and direction, and each snapshot transfer uses another.
 /// The transport of a node also opens a connection for heartbeats. docs/internals/wire.md has the format.
 /// </summary>
-public sealed class TcpTransport : ITransport, IHostTransport, IMembershipForwarder, IAsyncDisposable
+internal sealed class TcpTransport : ITransport, IHostTransport, IMembershipForwarder, IAsyncDisposable
 {
     private const int IdleThreadsMax = 4;
 

@@ -8,7 +8,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>The options of a <see cref="TcpTransport"/>.</summary>
-public sealed class TcpTransportOptions
+internal sealed class TcpTransportOptions
 {
     internal static readonly TimeSpan SilenceTimeoutDefault = TimeSpan.FromSeconds(2);
 

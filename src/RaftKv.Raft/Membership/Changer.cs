@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Membership;
 
 /// <summary>Pure functions that compute the configuration that results from a change (Raft 6, thesis 4.1 and 4.3).</summary>
-public static class Changer
+internal static class Changer
 {
     /// <summary>
     /// Applies a change that adds or removes at most one voter. It needs no joint configuration, because the old and new quorums overlap (thesis

@@ -7,7 +7,7 @@ namespace RaftKv.Raft.Membership;
 /// <remarks>
 /// These are pure functions. An empty set agrees with everything, so a simple configuration acts as a joint configuration without outgoing voters.
 /// </remarks>
-public static class JointQuorum
+internal static class JointQuorum
 {
     private const int StackallocVotersMax = 32;
 

@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Membership;
 
 /// <summary>The state of an election.</summary>
-public enum VoteResult : byte
+internal enum VoteResult : byte
 {
     /// <summary>The result depends on votes that have not arrived.</summary>
     Pending = 0,

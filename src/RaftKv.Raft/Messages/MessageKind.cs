@@ -3,54 +3,54 @@ namespace RaftKv.Raft.Messages;
 /// <summary>The kinds of messages. The values are part of the wire format, and are never reused.</summary>
 public enum MessageKind : byte
 {
-    /// <summary><see cref="Messages.PreVoteRequest"/>.</summary>
+    /// <summary>Asks whether the sender could win an election.</summary>
     PreVoteRequest = 1,
 
-    /// <summary><see cref="Messages.PreVoteResponse"/>.</summary>
+    /// <summary>The response to a pre-vote request.</summary>
     PreVoteResponse = 2,
 
-    /// <summary><see cref="Messages.VoteRequest"/>.</summary>
+    /// <summary>Asks for a vote.</summary>
     VoteRequest = 3,
 
-    /// <summary><see cref="Messages.VoteResponse"/>.</summary>
+    /// <summary>The response to a vote request.</summary>
     VoteResponse = 4,
 
-    /// <summary><see cref="Messages.AppendRequest"/>.</summary>
+    /// <summary>Replicates entries from the leader.</summary>
     AppendRequest = 5,
 
-    /// <summary><see cref="Messages.AppendResponse"/>.</summary>
+    /// <summary>Acknowledges entries that are durable.</summary>
     AppendResponse = 6,
 
-    /// <summary><see cref="Messages.AppendRejection"/>.</summary>
+    /// <summary>Rejects entries that do not continue the follower's log.</summary>
     AppendRejection = 7,
 
-    /// <summary><see cref="Messages.Heartbeat"/>.</summary>
+    /// <summary>Maintains the leader's authority.</summary>
     Heartbeat = 8,
 
-    /// <summary><see cref="Messages.HeartbeatResponse"/>.</summary>
+    /// <summary>Acknowledges a heartbeat.</summary>
     HeartbeatResponse = 9,
 
-    /// <summary><see cref="Messages.ReadIndexRequest"/>.</summary>
+    /// <summary>Asks the leader for a read index.</summary>
     ReadIndexRequest = 10,
 
-    /// <summary><see cref="Messages.ReadIndexResponse"/>.</summary>
+    /// <summary>The response to a read index request.</summary>
     ReadIndexResponse = 11,
 
-    /// <summary><see cref="Messages.ProposeRequest"/>.</summary>
+    /// <summary>Forwards commands to the leader.</summary>
     ProposeRequest = 12,
 
-    /// <summary><see cref="Messages.ProposeResponse"/>.</summary>
+    /// <summary>The results of forwarded commands.</summary>
     ProposeResponse = 13,
 
-    /// <summary><see cref="Messages.TransferRequest"/>.</summary>
+    /// <summary>Asks the leader to transfer leadership.</summary>
     TransferRequest = 14,
 
-    /// <summary><see cref="Messages.TimeoutNow"/>.</summary>
+    /// <summary>Asks the leader's successor to campaign immediately.</summary>
     TimeoutNow = 15,
 
-    /// <summary><see cref="Messages.SnapshotOffer"/>.</summary>
+    /// <summary>Tells a follower to fetch a snapshot.</summary>
     SnapshotOffer = 16,
 
-    /// <summary><see cref="Messages.SnapshotReport"/>.</summary>
+    /// <summary>Reports the progress of a snapshot transfer to the leader.</summary>
     SnapshotReport = 17,
 }

@@ -3,7 +3,7 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Storage.Wal;
 
 /// <summary>Inspects the files of a log that is not open, without changing them.</summary>
-public static class WalInspector
+internal static class WalInspector
 {
     /// <summary>Reads the whole log, and reports its content and any damage.</summary>
     /// <param name="directory">The log's directory. Lock it during the call.</param>

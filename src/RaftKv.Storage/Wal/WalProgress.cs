@@ -4,4 +4,4 @@ namespace RaftKv.Storage.Wal;
 /// <param name="File">The segment that is read next.</param>
 /// <param name="SegmentsDone">Segments read.</param>
 /// <param name="Segments">The total number of segments.</param>
-public readonly record struct WalProgress(string File, int SegmentsDone, int Segments);
+internal readonly record struct WalProgress(string File, int SegmentsDone, int Segments);

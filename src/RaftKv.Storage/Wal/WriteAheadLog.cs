@@ -50,9 +50,7 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>Opens the log in a directory, or creates it. An incomplete write from a crash is truncated.</summary>
     /// <param name="directory">The directory for the segment files. It must outlive the log. Other files in it are ignored.</param>
     /// <param name="options">The settings, which can differ each time the log is opened.</param>
-    /// <exception cref="StorageCorruptException">
-    /// Durable data is damaged or missing. Nothing was changed. <see cref="WalInspector.Verify"/> reports what was lost.
-    /// </exception>
+    /// <exception cref="StorageCorruptException">Durable data is damaged or missing. Nothing was changed.</exception>
     /// <exception cref="WalFormatException">A file belongs to another log or a later version; nothing was changed.</exception>
     /// <exception cref="StorageLockedException">The log is already open, or another process has locked the directory.</exception>
     /// <remarks>An <see cref="OsDirectory"/> is locked against other processes until the log is disposed.</remarks>

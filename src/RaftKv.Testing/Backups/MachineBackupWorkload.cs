@@ -20,18 +20,18 @@ internal sealed class MachineBackupWorkload : Workload
 
     public static HashChainStateMachine CreateMachine() => new(static (_, _) => { }) { CheckpointBytes = 2000 };
 
-    public override IStateMachine Open(NodeId member, IStorageDirectory directory) => CreateMachine();
+    internal override IStateMachine Open(NodeId member, IStorageDirectory directory) => CreateMachine();
 
-    public override string Draw(SplittableRandom random, int members, long number) =>
+    internal override string Draw(SplittableRandom random, int members, long number) =>
         FormattableString.Invariant($"c{1 + random.Next(4)} {1 + random.Next(members)} {(random.Chance(0.1) ? "backup" : "write")} {number}");
 
-    public override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random) =>
+    internal override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random) =>
         words.StartsWith("backup", StringComparison.Ordinal) ? TryBackUpAsync(node) : ProposeAsync(node, random);
 
     // So a backup may fail under faults, but must succeed on every member once they are healed.
-    public override Task<bool> ProbeAsync(SimulatedNode node) => TryBackUpAsync(node);
+    internal override Task<bool> ProbeAsync(SimulatedNode node) => TryBackUpAsync(node);
 
-    public override string Fingerprint(SimulatedNode node) => $"{node.Machine!.Applied} {((HashChainStateMachine)node.Machine).Hash}";
+    internal override string Fingerprint(SimulatedNode node) => $"{node.Machine!.Applied} {((HashChainStateMachine)node.Machine).Hash}";
 
     public override IReadOnlyList<string> Judge()
     {

@@ -8,7 +8,7 @@ namespace RaftKv.Testing.Checkers;
 /// 6.3).
 /// </summary>
 /// <param name="prefix">The key prefix of the counters.</param>
-public sealed class CounterTotal(string prefix) : IHistoryChecker
+internal sealed class CounterTotal(string prefix) : IHistoryChecker
 {
     /// <inheritdoc/>
     public string Property => "counters count what was acknowledged";

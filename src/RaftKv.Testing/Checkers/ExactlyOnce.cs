@@ -7,7 +7,7 @@ namespace RaftKv.Testing.Checkers;
 /// Checks that an acknowledged write is applied exactly once, a failed write never, and a write with an unknown outcome at most once (Raft 8 and
 /// thesis 6.3). It checks the values that only one call puts.
 /// </summary>
-public sealed class ExactlyOnce : IHistoryChecker
+internal sealed class ExactlyOnce : IHistoryChecker
 {
     /// <inheritdoc/>
     public string Property => "a write happens exactly once";

@@ -3,7 +3,7 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>Runs all checkers of a store's history.</summary>
-public static class HistoryCheckers
+internal static class HistoryCheckers
 {
     /// <summary>One checker for each property.</summary>
     public static IReadOnlyList<IHistoryChecker> All =>

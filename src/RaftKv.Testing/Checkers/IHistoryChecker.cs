@@ -3,7 +3,7 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>One property that every history of a correct store has.</summary>
-public interface IHistoryChecker
+internal interface IHistoryChecker
 {
     /// <summary>The property, as a clause: "no acknowledged write is lost".</summary>
     string Property { get; }

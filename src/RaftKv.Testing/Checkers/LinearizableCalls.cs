@@ -6,7 +6,7 @@ namespace RaftKv.Testing.Checkers;
 /// <param name="stepsMax">
 /// The step limit of the search; default 2 million. An undecided history is not a violation, but is counted in <see cref="Undecided"/>.
 /// </param>
-public sealed class LinearizableCalls(long stepsMax = 2_000_000) : IHistoryChecker
+internal sealed class LinearizableCalls(long stepsMax = 2_000_000) : IHistoryChecker
 {
     /// <inheritdoc/>
     public string Property => "the calls are linearizable";

@@ -12,7 +12,7 @@ namespace RaftKv.Testing.Checkers;
 /// </remarks>
 /// <param name="locks">The key prefix of the locks.</param>
 /// <param name="fenced">The key prefix of the fenced keys.</param>
-public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
+internal sealed class LockSafety(string locks, string fenced) : IHistoryChecker
 {
     /// <inheritdoc/>
     public string Property => "a lock has one holder at a time";

@@ -3,7 +3,7 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>Checks that an acknowledged write permanently remains the change at its revision (Raft 5.4, Leader Completeness).</summary>
-public sealed class NoAcknowledgedWriteLost : IHistoryChecker
+internal sealed class NoAcknowledgedWriteLost : IHistoryChecker
 {
     /// <inheritdoc/>
     public string Property => "no acknowledged write is lost";

@@ -3,7 +3,7 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>Checks that members at the same revision have the same keys, values and hash (Raft 5.4.3, State Machine Safety).</summary>
-public sealed class ReplicaEquality : IHistoryChecker
+internal sealed class ReplicaEquality : IHistoryChecker
 {
     /// <inheritdoc/>
     public string Property => "members at one revision are equal";

@@ -6,7 +6,7 @@ namespace RaftKv.Testing.Checkers;
 /// Checks that revisions never decrease in real time, and that every response matches the watched changes up to its revision (Raft thesis 6.4). It
 /// covers serializable and historical reads too, and takes linear time.
 /// </summary>
-public sealed class RevisionOrder : IHistoryChecker
+internal sealed class RevisionOrder : IHistoryChecker
 {
     /// <inheritdoc/>
     public string Property => "the revisions explain every answer";

@@ -6,7 +6,7 @@ namespace RaftKv.Testing.Checkers;
 /// A model of the key-value store without revisions: put, delete, get, range, and transactions with conditions on values. <see cref="RevisionOrder"/>
 /// checks the revisions.
 /// </summary>
-public sealed class StoreModel : SequentialModel<StoreModelState, StoreCall, StoreAnswer>
+internal sealed class StoreModel : SequentialModel<StoreModelState, StoreCall, StoreAnswer>
 {
     private readonly List<string> _keys;
 

@@ -1,7 +1,7 @@
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>An immutable set of key-value pairs with value equality. It is designed for the few keys that calls use together.</summary>
-public sealed class StoreModelState : IEquatable<StoreModelState>
+internal sealed class StoreModelState : IEquatable<StoreModelState>
 {
     private readonly KeyValuePair<string, string>[] _pairs;
 

@@ -8,7 +8,7 @@ namespace RaftKv.Testing.Checkers;
 /// </summary>
 /// <param name="prefix">The key prefix of the accounts. Their values are integers, and a missing account counts as zero.</param>
 /// <param name="total">The sum.</param>
-public sealed class TransferSum(string prefix, long total) : IHistoryChecker
+internal sealed class TransferSum(string prefix, long total) : IHistoryChecker
 {
     /// <inheritdoc/>
     public string Property => "transfers keep the sum";

@@ -6,7 +6,7 @@ namespace RaftKv.Testing.Checkers;
 /// Checks that a watch delivers every revision exactly once, complete and in order, across interruptions. It also checks that all watches deliver the
 /// same changes (Raft 5.3, State Machine Safety).
 /// </summary>
-public sealed class WatchOrder : IHistoryChecker
+internal sealed class WatchOrder : IHistoryChecker
 {
     /// <inheritdoc/>
     public string Property => "watches see every revision once and in order";

@@ -13,7 +13,7 @@ namespace RaftKv.Testing.Disk;
 /// <param name="disk">The disk the run uses.</param>
 /// <param name="random">Chooses the combinations if there are too many.</param>
 /// <param name="statesMax">The maximum number of states to visit at one point.</param>
-public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, int statesMax = 256)
+internal sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, int statesMax = 256)
 {
     /// <summary>The number of crash points that were explored.</summary>
     public long Moments { get; private set; }

@@ -1,7 +1,7 @@
 namespace RaftKv.Testing.Disk;
 
 /// <summary>The kinds of operation on a simulated disk.</summary>
-public enum DiskOperationKind
+internal enum DiskOperationKind
 {
     /// <summary>Bytes read from a file.</summary>
     Read,
@@ -29,7 +29,7 @@ public enum DiskOperationKind
 }
 
 /// <summary>What happens to one operation on a simulated disk.</summary>
-public enum DiskFault
+internal enum DiskFault
 {
     /// <summary>The operation succeeds.</summary>
     None,
@@ -74,4 +74,4 @@ public enum DiskFault
 /// <param name="Offset">The first byte, or the new length; 0 where there is none.</param>
 /// <param name="Length">The bytes read or written; 0 where there are none.</param>
 /// <param name="Number">The sequence number among the operations that change or flush something, from 1. It is 0 for reads.</param>
-public readonly record struct DiskOperation(DiskOperationKind Kind, string Path, long Offset, long Length, long Number);
+internal readonly record struct DiskOperation(DiskOperationKind Kind, string Path, long Offset, long Length, long Number);

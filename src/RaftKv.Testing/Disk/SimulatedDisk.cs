@@ -13,7 +13,7 @@ namespace RaftKv.Testing.Disk;
 /// durable only after a flush. After <see cref="Crash"/>, every call on previously opened storage throws <see cref="StorageFailedException"/>.
 /// </remarks>
 /// <param name="random">Decides what crashes keep and what failed flushes write. Do not share it.</param>
-public sealed class SimulatedDisk(SplittableRandom random)
+internal sealed class SimulatedDisk(SplittableRandom random)
 {
     private SimulatedDirectoryEntries _root = new("");
     private int _bootNumber;

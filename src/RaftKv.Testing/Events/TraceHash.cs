@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 namespace RaftKv.Testing.World;
 
 /// <summary>A hash of everything that happened in a run. The same seed must give the same hash.</summary>
-public sealed class TraceHash
+internal sealed class TraceHash
 {
     private const ulong FnvPrime = 0x100000001B3;
 

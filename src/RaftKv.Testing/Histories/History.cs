@@ -3,7 +3,7 @@ using RaftKv.Testing.Checkers;
 namespace RaftKv.Testing.Histories;
 
 /// <summary>The ordered events that clients, watches and members observed in a run. Each call is paired with its result.</summary>
-public sealed class History
+internal sealed class History
 {
     private readonly List<HistoryEvent> _events = [];
     private readonly List<HistoryCall> _calls = [];

@@ -1,7 +1,7 @@
 namespace RaftKv.Testing.Histories;
 
 /// <summary>The outcome of a call.</summary>
-public enum CallFate
+internal enum CallFate
 {
     /// <summary>The call succeeded.</summary>
     Answered,
@@ -17,7 +17,7 @@ public enum CallFate
 /// <param name="client">Who called.</param>
 /// <param name="call">The request.</param>
 /// <param name="started">The position of the event that started the call.</param>
-public sealed class HistoryCall(string client, StoreCall call, int started)
+internal sealed class HistoryCall(string client, StoreCall call, int started)
 {
     /// <summary>Who called.</summary>
     public string Client => client;

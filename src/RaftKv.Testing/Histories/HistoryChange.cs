@@ -6,7 +6,7 @@ namespace RaftKv.Testing.Histories;
 /// <param name="Revision">The revision at which it happened.</param>
 /// <param name="Key">The key.</param>
 /// <param name="Value">The new value, or null for a deletion.</param>
-public sealed record HistoryChange(long Revision, string Key, string? Value)
+internal sealed record HistoryChange(long Revision, string Key, string? Value)
 {
     /// <inheritdoc/>
     public override string ToString() => Value is null

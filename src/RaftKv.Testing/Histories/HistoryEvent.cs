@@ -5,7 +5,7 @@ namespace RaftKv.Testing.Histories;
 /// <summary>One line of a history: who saw what, when.</summary>
 /// <param name="at">Microseconds since the run began. Events are ordered by their position in the history, not by this time.</param>
 /// <param name="actor">The client, watch or member; a client has one call open at a time.</param>
-public abstract class HistoryEvent(long at, string actor)
+internal abstract class HistoryEvent(long at, string actor)
 {
     /// <summary>Microseconds since the run began.</summary>
     public long At => at;
@@ -21,7 +21,7 @@ public abstract class HistoryEvent(long at, string actor)
 }
 
 /// <summary>A client sent a request: <c>call put x 1</c>.</summary>
-public sealed class CallStarted(long at, string actor, StoreCall call) : HistoryEvent(at, actor)
+internal sealed class CallStarted(long at, string actor, StoreCall call) : HistoryEvent(at, actor)
 {
     /// <summary>The request.</summary>
     public StoreCall Call => call;
@@ -31,7 +31,7 @@ public sealed class CallStarted(long at, string actor, StoreCall call) : History
 }
 
 /// <summary>A client got a response: <c>ok 7 + .</c>.</summary>
-public sealed class CallAnswered(long at, string actor, StoreAnswer answer) : HistoryEvent(at, actor)
+internal sealed class CallAnswered(long at, string actor, StoreAnswer answer) : HistoryEvent(at, actor)
 {
     /// <summary>The response.</summary>
     public StoreAnswer Answer => answer;
@@ -41,7 +41,7 @@ public sealed class CallAnswered(long at, string actor, StoreAnswer answer) : Hi
 }
 
 /// <summary>A call failed: <c>failed</c> if it certainly had no effect, or <c>unknown</c> if it may have had one.</summary>
-public sealed class CallFailed(long at, string actor, bool mayHaveHappened) : HistoryEvent(at, actor)
+internal sealed class CallFailed(long at, string actor, bool mayHaveHappened) : HistoryEvent(at, actor)
 {
     /// <summary>Whether the call may have taken effect, or may still.</summary>
     public bool MayHaveHappened => mayHaveHappened;
@@ -54,14 +54,14 @@ public sealed class CallFailed(long at, string actor, bool mayHaveHappened) : Hi
 /// A client got a response from a member with a corrupt state: <c>misled</c>. The call may take effect. It may even do so twice, because a member
 /// that lost the client's session makes it retry.
 /// </summary>
-public sealed class CallMisled(long at, string actor) : HistoryEvent(at, actor)
+internal sealed class CallMisled(long at, string actor) : HistoryEvent(at, actor)
 {
     /// <inheritdoc/>
     protected override string Text => "misled";
 }
 
 /// <summary>A watch of all keys started or resumed: <c>watch 5</c>.</summary>
-public sealed class WatchStarted(long at, string actor, long fromRevision) : HistoryEvent(at, actor)
+internal sealed class WatchStarted(long at, string actor, long fromRevision) : HistoryEvent(at, actor)
 {
     /// <summary>The first revision that the watch requested.</summary>
     public long FromRevision => fromRevision;
@@ -71,7 +71,7 @@ public sealed class WatchStarted(long at, string actor, long fromRevision) : His
 }
 
 /// <summary>A watch delivered all changes through a revision: <c>batch 7 6:put:x:1 7:del:x</c>.</summary>
-public sealed class WatchDelivered(long at, string actor, long through, IReadOnlyList<HistoryChange> changes) : HistoryEvent(at, actor)
+internal sealed class WatchDelivered(long at, string actor, long through, IReadOnlyList<HistoryChange> changes) : HistoryEvent(at, actor)
 {
     /// <summary>The revision through which all changes have been delivered.</summary>
     public long Through => through;
@@ -84,7 +84,7 @@ public sealed class WatchDelivered(long at, string actor, long through, IReadOnl
 }
 
 /// <summary>A watch failed because the history before a revision was compacted: <c>compacted 9</c>.</summary>
-public sealed class WatchRefused(long at, string actor, long compactedRevision) : HistoryEvent(at, actor)
+internal sealed class WatchRefused(long at, string actor, long compactedRevision) : HistoryEvent(at, actor)
 {
     /// <summary>The oldest revision that is left.</summary>
     public long CompactedRevision => compactedRevision;
@@ -94,7 +94,7 @@ public sealed class WatchRefused(long at, string actor, long compactedRevision) 
 }
 
 /// <summary>A member's whole state, as the test observed it: <c>state 9 5AF03C11 a=1,b=2</c>.</summary>
-public sealed class MemberState(long at, string actor, long revision, uint hash, IReadOnlyList<KeyValuePair<string, string>> pairs)
+internal sealed class MemberState(long at, string actor, long revision, uint hash, IReadOnlyList<KeyValuePair<string, string>> pairs)
     : HistoryEvent(at, actor)
 {
     /// <summary>The member's revision.</summary>

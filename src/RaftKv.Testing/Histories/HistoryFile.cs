@@ -9,7 +9,7 @@ namespace RaftKv.Testing.Histories;
 /// Each line has the time in microseconds, the actor, and the keyword of a <see cref="HistoryEvent"/> class: <c>call</c>, <c>ok</c>, <c>failed</c>,
 /// <c>unknown</c>, <c>misled</c>, <c>watch</c>, <c>batch</c>, <c>compacted</c> or <c>state</c>.
 /// </remarks>
-public static class HistoryFile
+internal static class HistoryFile
 {
     /// <summary>The first line.</summary>
     public const string Header = "raftkv-history 1";

@@ -6,7 +6,7 @@ namespace RaftKv.Testing.Checkers;
 /// The changes of each revision, combined from all watches in a history. Every revision from <see cref="First"/> to <see cref="Last"/> was delivered
 /// to at least one watch.
 /// </summary>
-public sealed class RevisionLog
+internal sealed class RevisionLog
 {
     // Indexed from the lowest delivered revision. An element is null if no watch delivered its revision.
     private readonly DeliveredRevision?[] _revisions = [];

@@ -9,7 +9,7 @@ namespace RaftKv.Testing.Histories;
 /// <param name="revision">The revision in the response. For a write, it is the write's own revision.</param>
 /// <param name="succeeded">Whether all conditions held.</param>
 /// <param name="results">One word for each step that ran.</param>
-public sealed class StoreAnswer(long revision, bool succeeded, IReadOnlyList<string> results)
+internal sealed class StoreAnswer(long revision, bool succeeded, IReadOnlyList<string> results)
 {
     /// <summary>The revision in the response. For a write, it is the write's own revision.</summary>
     public long Revision => revision;

@@ -7,7 +7,7 @@ namespace RaftKv.Testing.Histories;
 /// As text: <c>put k v</c>; <c>stale get k</c> for a serializable read; <c>@7 get k</c> for a read at revision 7;
 /// <c>txn a=1 b=- ? put a 2 ; get b : get a</c> for a transaction.
 /// </remarks>
-public sealed class StoreCall
+internal sealed class StoreCall
 {
     /// <summary>Conditions; all must hold for <see cref="Then"/> to run.</summary>
     public IReadOnlyList<StoreGuard> Guards { get; init; } = [];

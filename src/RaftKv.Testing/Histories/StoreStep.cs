@@ -1,7 +1,7 @@
 namespace RaftKv.Testing.Histories;
 
 /// <summary>What one step of a call does.</summary>
-public enum StoreStepKind
+internal enum StoreStepKind
 {
     /// <summary>Stores a value.</summary>
     Put,
@@ -20,7 +20,7 @@ public enum StoreStepKind
 /// <param name="Kind">What it does.</param>
 /// <param name="Key">The key, or where the range begins.</param>
 /// <param name="Text">The value of a put, the exclusive end of a range; else null.</param>
-public sealed record StoreStep(StoreStepKind Kind, string Key, string? Text = null)
+internal sealed record StoreStep(StoreStepKind Kind, string Key, string? Text = null)
 {
     /// <summary>Whether it changes nothing.</summary>
     public bool IsRead => Kind is StoreStepKind.Get or StoreStepKind.Range;
@@ -50,7 +50,7 @@ public sealed record StoreStep(StoreStepKind Kind, string Key, string? Text = nu
 /// <summary>A condition of a transaction: a key has a value, or is absent.</summary>
 /// <param name="Key">The key.</param>
 /// <param name="Value">The value it must have; null when it must be absent.</param>
-public sealed record StoreGuard(string Key, string? Value)
+internal sealed record StoreGuard(string Key, string? Value)
 {
     /// <inheritdoc/>
     public override string ToString() => $"{HistoryTokenCodec.Encode(Key)}={HistoryTokenCodec.Encode(Value)}";

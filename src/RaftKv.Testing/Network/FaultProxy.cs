@@ -8,7 +8,7 @@ namespace RaftKv.Testing.Network;
 /// A TCP proxy that injects faults: delays, corruption, gaps and one-way or full stalls. It uses real sockets and real time, so only the corruption
 /// is repeatable, not the timing.
 /// </summary>
-public sealed class FaultProxy : IAsyncDisposable
+internal sealed class FaultProxy : IAsyncDisposable
 {
     private const int ChunkBytes = 16 * 1024;
 

@@ -1,7 +1,7 @@
 namespace RaftKv.Testing.Network;
 
 /// <summary>The faults that a <see cref="FaultProxy"/> injects.</summary>
-public sealed class ProxyFaults
+internal sealed class ProxyFaults
 {
     /// <summary>No faults.</summary>
     public static ProxyFaults None { get; } = new();

@@ -23,12 +23,6 @@ public abstract class MachineWorkload<TMachine> : Workload
     /// <value>Default 0: states are compared only at the end of a run, when a snapshot may have replaced a wrong one. 10,000 suits most runs.</value>
     protected virtual int BatchFingerprintsMax => 0;
 
-    /// <inheritdoc/>
-    /// <value>
-    /// At least <see cref="Workload.FormatMin"/>, which is the default. For <see cref="KeyValueStateMachine"/>, the default is its newest format.
-    /// </value>
-    protected override int FormatMax => typeof(TMachine) == typeof(KeyValueStateMachine) ? SimulatedBuildCatalog.KeyValueFormatMax : base.FormatMax;
-
     /// <summary>Opens a member's state machine. An in-memory one starts empty each time, and is rebuilt from the log.</summary>
     /// <param name="directory">The member's directory. Flushed data survives its crashes.</param>
     protected abstract TMachine Open(IStorageDirectory directory);
@@ -46,20 +40,20 @@ public abstract class MachineWorkload<TMachine> : Workload
     protected abstract string Fingerprint(TMachine machine);
 
     /// <inheritdoc/>
-    public sealed override IStateMachine Open(NodeId member, IStorageDirectory directory) => Open(directory);
+    internal sealed override IStateMachine Open(NodeId member, IStorageDirectory directory) => Open(directory);
 
     /// <inheritdoc/>
-    public sealed override void Close(NodeId member, IStateMachine machine) => (machine as IDisposable)?.Dispose();
+    internal sealed override void Close(NodeId member, IStateMachine machine) => (machine as IDisposable)?.Dispose();
 
     /// <inheritdoc/>
-    public sealed override string Draw(SplittableRandom random, int members, long number)
+    internal sealed override string Draw(SplittableRandom random, int members, long number)
     {
         ArgumentNullException.ThrowIfNull(random);
         return FormattableString.Invariant($"c{1 + random.Next(Clients)} {1 + random.Next(members)} act {number}");
     }
 
     /// <inheritdoc/>
-    public sealed override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random) =>
+    internal sealed override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random) =>
         ActAsync(new SimulatedClient<TMachine>(client, node, random) { CreateTrustTracker = CreateTrustTracker });
 
     /// <summary>
@@ -67,22 +61,22 @@ public abstract class MachineWorkload<TMachine> : Workload
     /// writes.
     /// </summary>
     /// <inheritdoc/>
-    public override Task WriteAsync(SimulatedNode node) =>
+    internal override Task WriteAsync(SimulatedNode node) =>
         ActAsync(new SimulatedClient<TMachine>("waker", node, new SplittableRandom((ulong)NowMicros)) { CreateTrustTracker = CreateTrustTracker });
 
     /// <inheritdoc/>
-    public sealed override void Check(SimulatedNode node)
+    internal sealed override void Check(SimulatedNode node)
     {
         ArgumentNullException.ThrowIfNull(node);
         Check((TMachine)node.Machine!);
     }
 
     /// <inheritdoc/>
-    public sealed override Task<bool> ProbeAsync(SimulatedNode node) =>
+    internal sealed override Task<bool> ProbeAsync(SimulatedNode node) =>
         new SimulatedClient<TMachine>("probe", node, new SplittableRandom(0)) { CreateTrustTracker = CreateTrustTracker }.ReadAsync(Check);
 
     /// <inheritdoc/>
-    public sealed override string Fingerprint(SimulatedNode node)
+    internal sealed override string Fingerprint(SimulatedNode node)
     {
         ArgumentNullException.ThrowIfNull(node);
         return Fingerprint((TMachine)node.Machine!);

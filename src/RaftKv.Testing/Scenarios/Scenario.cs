@@ -38,7 +38,7 @@ public sealed class Scenario
     /// <value>1 to 3; default 1. Members of the first build do not compare their states.</value>
     public int Build { get; init; } = SimulatedBuildCatalog.FirstBuild;
 
-    /// <summary>How often members compare their states (<see cref="SimulatedClusterOptions.AttestationTicks"/>).</summary>
+    /// <summary>How often members compare their states.</summary>
     /// <value>Ticks; default 0: never.</value>
     public int AttestationTicks { get; init; }
 
@@ -48,7 +48,7 @@ public sealed class Scenario
     /// <value>Default false: the leader activates it.</value>
     public bool HoldsFormat { get; init; }
 
-    /// <summary>Entry bytes that a member keeps in memory (<see cref="SimulatedClusterOptions.EntryWindowBytes"/>).</summary>
+    /// <summary>Entry bytes that a member keeps in memory.</summary>
     /// <value>Bytes; default 1 MiB. With a small window, entries for lagging members are read from the log.</value>
     public long EntryWindowBytes { get; init; } = SimulatedClusterOptions.DefaultEntryWindowBytes;
 

@@ -4,7 +4,7 @@ namespace RaftKv.Testing.Scenarios;
 
 /// <summary>One step of a scenario: a fault, or a client's action.</summary>
 /// <param name="AtMicros">The virtual time of the step, in microseconds.</param>
-/// <param name="Words">The step as text: a fault from <see cref="FaultInjector"/>, or <c>do client member action</c>.</param>
+/// <param name="Words">The step as text: a fault, or <c>do client member action</c>.</param>
 public sealed record ScenarioStep(long AtMicros, string Words)
 {
     /// <summary>Whether the step is a client's action.</summary>

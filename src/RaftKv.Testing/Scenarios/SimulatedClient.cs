@@ -6,23 +6,24 @@ namespace RaftKv.Testing.Scenarios;
 
 /// <summary>A client of a simulated cluster, valid for one action on one member.</summary>
 /// <typeparam name="TMachine">The replicated machine.</typeparam>
-/// <param name="name">The client's name.</param>
-/// <param name="node">The member that the client calls.</param>
-/// <param name="random">The random number generator for this action.</param>
-public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, SplittableRandom random)
+public sealed class SimulatedClient<TMachine>
     where TMachine : class, IStateMachine
 {
-    private readonly IRaftNode _raftNode = node.Requests!;
+    private readonly SimulatedNode _node;
+    private readonly IRaftNode _raftNode;
+
+    internal SimulatedClient(string name, SimulatedNode node, SplittableRandom random) =>
+        (Name, _node, _raftNode, Random) = (name, node, node.Requests!, random);
 
     /// <summary>Starts tracking whether the member's responses can be trusted.</summary>
     /// <value>Default null: the member is always trusted.</value>
     internal Func<SimulatedNode, ResponseTrustTracker>? CreateTrustTracker { get; init; }
 
     /// <summary>The client's name, which is the same in all of its actions.</summary>
-    public string Name => name;
+    public string Name { get; }
 
     /// <summary>The random number generator for this action.</summary>
-    public SplittableRandom Random => random;
+    public SplittableRandom Random { get; }
 
     /// <summary>Replicates a command.</summary>
     /// <returns>The state machine's result. Null if the command was not applied, or if its outcome is unknown.</returns>
@@ -43,7 +44,7 @@ public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, S
     public async Task<bool> ReadAsync(Action<TMachine> read)
     {
         ArgumentNullException.ThrowIfNull(read);
-        ResponseTrustTracker? trustTracker = CreateTrustTracker?.Invoke(node);
+        ResponseTrustTracker? trustTracker = CreateTrustTracker?.Invoke(_node);
         try
         {
             await _raftNode.ReadBarrierAsync().ConfigureAwait(false);
@@ -52,7 +53,7 @@ public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, S
         {
             return false;
         }
-        if (node.Machine is not TMachine machine || !ReferenceEquals(_raftNode, node.Requests))
+        if (_node.Machine is not TMachine machine || !ReferenceEquals(_raftNode, _node.Requests))
             return false;
         trustTracker?.CheckMemberMayRespond();
         if (trustTracker is { IsTrusted: false })

@@ -26,7 +26,7 @@ public sealed class Simulation(Func<Workload> workload)
     public Scenario Scenario(ulong seed) => CustomScenarioGenerator?.Invoke(seed) ?? ScenarioGenerator.Generate(seed, workload());
 
     /// <summary>Generates the scenario of a seed with the given options instead of random ones.</summary>
-    public Scenario Scenario(ulong seed, SwarmOptions swarm)
+    internal Scenario Scenario(ulong seed, SwarmOptions swarm)
     {
         ArgumentNullException.ThrowIfNull(swarm);
         return ScenarioGenerator.Generate(seed, workload(), swarm);

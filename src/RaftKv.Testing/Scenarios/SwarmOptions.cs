@@ -7,7 +7,7 @@ namespace RaftKv.Testing.Scenarios;
 /// The fault mix of one run. Each seed disables some kinds of fault and makes others frequent, which finds more bugs than a uniform mix (Groce et
 /// al., Swarm Testing, ISSTA 2012).
 /// </summary>
-public sealed class SwarmOptions
+internal sealed class SwarmOptions
 {
     /// <summary>The number of members.</summary>
     public required int Members { get; init; }

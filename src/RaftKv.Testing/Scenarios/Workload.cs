@@ -15,7 +15,7 @@ public abstract class Workload
     private ScenarioRunner? _runner;
 
     /// <summary>The members, in ascending order of ID.</summary>
-    protected IReadOnlyList<SimulatedNode> Nodes =>
+    private protected IReadOnlyList<SimulatedNode> Nodes =>
         Runner.Cluster.Nodes is [.., { IsWitness: true }] allNodes ? [.. allNodes.SkipLast(1)] : Runner.Cluster.Nodes;
 
     /// <summary>Virtual time since the run began.</summary>
@@ -34,46 +34,46 @@ public abstract class Workload
     private ScenarioRunner Runner => _runner ?? throw new InvalidOperationException("The workload was used before a simulation run started it.");
 
     /// <summary>Opens a member's machine in its directory; called at every start of the member.</summary>
-    public abstract IStateMachine Open(NodeId member, IStorageDirectory directory);
+    internal abstract IStateMachine Open(NodeId member, IStorageDirectory directory);
 
     /// <summary>Closes what <see cref="Open"/> opened, after the member has stopped or failed to start. Its disk is no longer usable.</summary>
-    public virtual void Close(NodeId member, IStateMachine machine)
+    internal virtual void Close(NodeId member, IStateMachine machine)
     {
     }
 
     /// <summary>The client actions at the start of a run, each as <c>client member action</c>.</summary>
-    public virtual IEnumerable<string> Prologue(int members) => [];
+    internal virtual IEnumerable<string> Prologue(int members) => [];
 
     /// <summary>Generates a client action, as <c>client member action</c>. A client that is still busy skips it.</summary>
     /// <param name="random">The random number generator. Do not use any other.</param>
     /// <param name="members">How many members there are.</param>
     /// <param name="number">The action's number in the scenario, from 1. Use it to create unique values.</param>
-    public abstract string Draw(SplittableRandom random, int members, long number);
+    internal abstract string Draw(SplittableRandom random, int members, long number);
 
     /// <summary>Runs an action, and completes when the client has its response.</summary>
     /// <param name="client">The client's name.</param>
     /// <param name="node">The member that the client calls.</param>
     /// <param name="words">The action.</param>
     /// <param name="random">The random number generator for this action.</param>
-    public abstract Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random);
+    internal abstract Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random);
 
     /// <summary>Throws if a member's state machine violates an invariant. It is called after the member has applied entries.</summary>
-    public virtual void Check(SimulatedNode node)
+    internal virtual void Check(SimulatedNode node)
     {
     }
 
     /// <summary>Writes and reads through a member that has a quorum, to check liveness. It must eventually succeed.</summary>
     /// <returns>Whether it succeeded. If not, it is called again.</returns>
-    public abstract Task<bool> ProbeAsync(SimulatedNode node);
+    internal abstract Task<bool> ProbeAsync(SimulatedNode node);
 
     /// <summary>Attempts any write through a member, to add an entry to the log. It need not succeed.</summary>
-    public virtual Task WriteAsync(SimulatedNode node) => Task.CompletedTask;
+    internal virtual Task WriteAsync(SimulatedNode node) => Task.CompletedTask;
 
     /// <summary>Whether the workload has fully recovered from the faults, for example whether its watches have caught up.</summary>
     public virtual bool IsSettled() => true;
 
     /// <summary>Returns a short summary of the whole state. It must be identical on all members at the end of a run.</summary>
-    public abstract string Fingerprint(SimulatedNode node);
+    internal abstract string Fingerprint(SimulatedNode node);
 
     /// <summary>Checks the whole run, and returns one message for each violation.</summary>
     public virtual IReadOnlyList<string> Judge() => [];
@@ -83,7 +83,7 @@ public abstract class Workload
     public virtual bool IsUndecided { get; protected set; }
 
     /// <summary>Whether a member's stored state was damaged. The member may then reject reads, but must never return wrong data.</summary>
-    protected bool IsDamaged(SimulatedNode node) => Runner.IsDamaged(node);
+    private protected bool IsDamaged(SimulatedNode node) => Runner.IsDamaged(node);
 
     /// <summary>Starts tracking whether a member's responses can be trusted.</summary>
     internal ResponseTrustTracker CreateTrustTracker(SimulatedNode node) => Runner.CreateTrustTracker(node);

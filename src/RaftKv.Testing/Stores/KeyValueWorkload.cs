@@ -18,7 +18,7 @@ namespace RaftKv.Testing.Stores;
 /// A workload for the key-value store's public API: puts, deletes, transactions, counters, fenced locks, all kinds of reads, compactions and watches.
 /// Every call and response is recorded in a history, which is checked at the end.
 /// </summary>
-public sealed class KeyValueWorkload : Workload
+internal sealed class KeyValueWorkload : Workload
 {
     private const string AccountPrefix = "bank/";
     private const string AccountRangeEnd = "bank0";
@@ -78,7 +78,7 @@ public sealed class KeyValueWorkload : Workload
         Math.Max(Math.Max(_requestedCompactRevision, ErasureWorkload.ErasedRevision), _revisionAtLowDiskSpace);
 
     /// <inheritdoc/>
-    public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
+    internal override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
         new KeyValueStateMachine(directory, CreateMvccOptions(member), wakesWatchesInline: true)
         {
             SessionsMax = StoreFeatureConfigurator.SessionsMax(StoreFeatures),
@@ -86,7 +86,7 @@ public sealed class KeyValueWorkload : Workload
         };
 
     /// <inheritdoc/>
-    public override void Close(NodeId member, IStateMachine machine)
+    internal override void Close(NodeId member, IStateMachine machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
         CloseLongLivedReads(member);
@@ -101,17 +101,17 @@ public sealed class KeyValueWorkload : Workload
     }
 
     /// <inheritdoc/>
-    public override IEnumerable<string> Prologue(int members) => StoreActionGenerator.InitialActions(members);
+    internal override IEnumerable<string> Prologue(int members) => StoreActionGenerator.InitialActions(members);
 
     /// <inheritdoc/>
-    public override string Draw(SplittableRandom random, int members, long number)
+    internal override string Draw(SplittableRandom random, int members, long number)
     {
         ArgumentNullException.ThrowIfNull(random);
         return StoreActionGenerator.GenerateAction(random, members, number);
     }
 
     /// <inheritdoc/>
-    public override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random)
+    internal override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random)
     {
         ArgumentNullException.ThrowIfNull(words);
         ArgumentNullException.ThrowIfNull(random);
@@ -154,7 +154,7 @@ public sealed class KeyValueWorkload : Workload
     }
 
     /// <inheritdoc/>
-    public override async Task<bool> ProbeAsync(SimulatedNode node)
+    internal override async Task<bool> ProbeAsync(SimulatedNode node)
     {
         ArgumentNullException.ThrowIfNull(node);
         string client = FormattableString.Invariant($"p{node.Id}");
@@ -166,7 +166,7 @@ public sealed class KeyValueWorkload : Workload
     }
 
     /// <inheritdoc/>
-    public override Task WriteAsync(SimulatedNode node) =>
+    internal override Task WriteAsync(SimulatedNode node) =>
         CallAndRecordAsync("wake", node, FormattableString.Invariant($"put probe wake.{NowMicros}"));
 
     /// <inheritdoc/>
@@ -188,7 +188,7 @@ public sealed class KeyValueWorkload : Workload
     }
 
     /// <inheritdoc/>
-    public override string Fingerprint(SimulatedNode node)
+    internal override string Fingerprint(SimulatedNode node)
     {
         using MvccReadTransaction snapshot = MachineOf(node).Store.BeginRead();
         snapshot.TryHash(0, out uint hash);
@@ -229,7 +229,7 @@ public sealed class KeyValueWorkload : Workload
     }
 
     /// <inheritdoc/>
-    public override void Check(SimulatedNode node)
+    internal override void Check(SimulatedNode node)
     {
         // The leader serves the leases and saves the backups. Any member can become the leader, so each needs an open store.
         if (node is { IsWorking: true })

@@ -46,11 +46,11 @@ public abstract class ObjectWorkload<TState> : Workload
     protected abstract string Fingerprint(TState state);
 
     /// <inheritdoc/>
-    public sealed override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
+    internal sealed override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
         new KeyValueStateMachine(directory, StoreOptions, wakesWatchesInline: true);
 
     /// <inheritdoc/>
-    public sealed override void Close(NodeId member, IStateMachine machine)
+    internal sealed override void Close(NodeId member, IStateMachine machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
         if (_replicas.Remove(member, out Replica? openReplica))
@@ -64,7 +64,7 @@ public abstract class ObjectWorkload<TState> : Workload
     }
 
     /// <inheritdoc/>
-    public sealed override string Draw(SplittableRandom random, int members, long number)
+    internal sealed override string Draw(SplittableRandom random, int members, long number)
     {
         ArgumentNullException.ThrowIfNull(random);
         string action = random.Chance(0.05) ? "snapshot" : random.Chance(0.03) ? "compact" : "act";
@@ -72,7 +72,7 @@ public abstract class ObjectWorkload<TState> : Workload
     }
 
     /// <inheritdoc/>
-    public sealed override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random)
+    internal sealed override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random)
     {
         ArgumentNullException.ThrowIfNull(words);
         return words.Split(' ')[0] switch
@@ -84,11 +84,11 @@ public abstract class ObjectWorkload<TState> : Workload
     }
 
     /// <inheritdoc/>
-    public sealed override Task WriteAsync(SimulatedNode node) =>
+    internal sealed override Task WriteAsync(SimulatedNode node) =>
         TryRunOnReplicaAsync(node, static replica => replica.Store.PutAsync("wake", "").AsTask());
 
     /// <inheritdoc/>
-    public sealed override async Task<bool> ProbeAsync(SimulatedNode node)
+    internal sealed override async Task<bool> ProbeAsync(SimulatedNode node)
     {
         // Take a snapshot only to expose errors. Ignore the result, because it may fail while the cluster stays on an old format.
         await TryRunOnReplicaAsync(node, static replica => replica.Object.SnapshotAsync()).ConfigureAwait(false);
@@ -97,7 +97,7 @@ public abstract class ObjectWorkload<TState> : Workload
     }
 
     /// <inheritdoc/>
-    public sealed override void Check(SimulatedNode node)
+    internal sealed override void Check(SimulatedNode node)
     {
         ReplicatedObject<TState> replica = ReplicaOf(node).Object;
         if (!IsDamaged(node) && (replica.Fault?.Message ?? replica.Warning) is { } problem)
@@ -106,7 +106,7 @@ public abstract class ObjectWorkload<TState> : Workload
     }
 
     /// <inheritdoc/>
-    public sealed override string Fingerprint(SimulatedNode node)
+    internal sealed override string Fingerprint(SimulatedNode node)
     {
         Replica replica = ReplicaOf(node);
         // The simulator replaces the disk of a damaged member when this throws.

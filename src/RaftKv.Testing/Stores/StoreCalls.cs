@@ -6,7 +6,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>Runs the calls of a history on a store, and converts the responses to the history's format.</summary>
-public static class StoreCalls
+internal static class StoreCalls
 {
     /// <summary>Runs a call through the store's public API.</summary>
     /// <exception cref="RaftKvException">The store failed the call.</exception>

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 namespace RaftKv.Testing.World;
 
 /// <summary>The current speed and limits of a simulated member's machine. You can change them at any time.</summary>
-public sealed class NodeConditions
+internal sealed class NodeConditions
 {
     /// <summary>How long a tick takes on this member's clock.</summary>
     /// <value>In microseconds. Initially the cluster's tick, plus or minus up to 2%.</value>

@@ -12,7 +12,7 @@ namespace RaftKv.Testing.World;
 /// Runs complete members on one thread in virtual time, with the production runtime, log and state machines, on simulated disks and a simulated
 /// network. The same seed and calls give the same <see cref="Trace"/>. Invariants are checked after every step.
 /// </summary>
-public sealed class SimulatedCluster
+internal sealed class SimulatedCluster
 {
     private readonly List<SimulatedNode> _nodes = [];
     private SortedList<NodeId, LogFormatRange> _supportedFormats = [];

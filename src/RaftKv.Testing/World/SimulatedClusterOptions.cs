@@ -11,7 +11,7 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Testing.World;
 
 /// <summary>How a simulated cluster is set up.</summary>
-public sealed class SimulatedClusterOptions
+internal sealed class SimulatedClusterOptions
 {
     private static readonly RaftNodeOptions NodeDefaults = new();
 

@@ -15,7 +15,7 @@ namespace RaftKv.Testing.World;
 /// A complete member on the simulation's thread: the production runtime, log and state machine, with a disk that survives crashes. Writing and
 /// applying take virtual time, so a crash can interrupt them.
 /// </summary>
-public sealed class SimulatedNode : ISimulatedNetworkMember
+internal sealed class SimulatedNode : ISimulatedNetworkMember
 {
     private readonly SimulatedCluster _cluster;
     private readonly SplittableRandom _random;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
@@ -9,8 +8,7 @@ using RaftKv.Raft;
 namespace RaftKv.Diagnostics;
 
 /// <summary>Collects the diagnostic data that <c>raftkv doctor</c> and the console evaluate.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StoreDiagnostics
+internal sealed class StoreDiagnostics
 {
     private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(2);
 

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace RaftKv.Images;
 
 /// <summary>A lease in an image of a store.</summary>
 /// <param name="Id">The lease ID.</param>
 /// <param name="TimeToLive">The time to live that the lease was granted with.</param>
 /// <param name="Remaining">The time until the lease expires.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct ImageLease(long Id, TimeSpan TimeToLive, TimeSpan Remaining);
+internal readonly record struct ImageLease(long Id, TimeSpan TimeToLive, TimeSpan Remaining);

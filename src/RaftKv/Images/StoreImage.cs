@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Commands;
 using RaftKv.Housekeeping;
 using RaftKv.Machine;
@@ -11,8 +10,7 @@ namespace RaftKv.Images;
 /// A snapshot of a store's history, leases and records, for export to another system. Reads and writes continue while it is open. Dispose it
 /// promptly: until then, the store cannot close or reuse the space of replaced data.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StoreImage : IDisposable
+internal sealed class StoreImage : IDisposable
 {
     private readonly ReaderGate _readerGate;
     private readonly MvccReadTransaction _view;

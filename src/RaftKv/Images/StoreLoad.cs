@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Commands;
 using RaftKv.Housekeeping;
 using RaftKv.Machine;
@@ -18,8 +17,7 @@ namespace RaftKv.Images;
 /// Make one call for each log entry. After <see cref="BeginUndecided"/>, entries go to the member's log instead of its store. This class still shows
 /// their effects, so that you can evaluate the entries that follow.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StoreLoad : IDisposable
+internal sealed class StoreLoad : IDisposable
 {
     // Keys are loaded in random order, so pages that do not fit in the cache are read and written repeatedly.
     private const long CacheBytesMin = 64L << 20;

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
@@ -33,8 +32,7 @@ namespace RaftKv;
 /// </list>
 /// The node hands results to callers only after <see cref="Apply"/> returns, so a caller that has its result sees all of this on that member.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class KeyValueStateMachine
+internal sealed class KeyValueStateMachine
     : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IStoreStateMachine, IDisposable
 {
     private readonly MvccOptions _options;

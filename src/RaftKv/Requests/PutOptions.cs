@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace RaftKv;
 
 /// <summary>Options for a put.</summary>
@@ -46,6 +44,5 @@ public sealed class PutOptions
     /// A decorator only has to pass these options on.
     /// </summary>
     /// <value>Default empty. It is ignored in a transaction.</value>
-    [EditorBrowsable(EditorBrowsableState.Never)]
     public ReadOnlyMemory<byte> CachePrefix { get; init; }
 }

@@ -18,19 +18,18 @@ public sealed class PublicCallsTests
         "IPeerSource.FindAsync", "IQueueHandler`1.HandleAsync", "IScheduledJob.RunAsync",
 
         // Only a transport, a node or the host calls these.
-        "ITransportReceiver.ReceiveAsync", "TcpTransport.DisposeAsync", "LeaderBackgroundService.StopAsync",
+        "ITransportReceiver.ReceiveAsync", "LeaderBackgroundService.StopAsync",
 
         // These are plain gRPC calls, which no thread of a member completes.
-        .. Of("ClusterAdministration", "AddMember", "CollectFacts", "Disarm", "MoveLeader", "MoveMember", "PromoteMember", "RemoveMember"),
+        .. Of("ClusterAdministration", "AddMember", "Disarm", "MoveLeader", "MoveMember", "PromoteMember", "RemoveMember"),
         .. Of("UserAdministration", "Add", "AddRole", "ChangePassword", "Disable", "Enable", "GrantKeys", "GrantRole", "List", "ListRoles"),
         .. Of("UserAdministration", "Remove", "RemoveRole", "RevokeKeys", "RevokeRole"),
-        .. Of("EtcdConnection", "GetStatus", "ListMembers", "Put", "Read", "SaveSnapshot"),
 
-        // These need a running host or a peer port. BoundaryTests checks their compiled code.
-        .. Of("HostedNode`1", "GetMachine", "GetNode", "Propose", "Read"), "MemberLookup.FindAsync",
+        // These need a running host. BoundaryTests checks their compiled code.
+        .. Of("HostedNode`1", "GetMachine", "GetNode", "Propose", "Read"),
 
         // These belong to the server, which runs on the thread pool and never awaits in place.
-        .. Of("EtcdApiExtensions", "ListEtcdMembers", "WaitUntilEtcdApiServes"), .. Of("EtcdExport", "Write", "WriteSnapshot"),
+        .. Of("EtcdApiExtensions", "ListEtcdMembers", "WaitUntilEtcdApiServes"),
     ];
 
     [Fact]

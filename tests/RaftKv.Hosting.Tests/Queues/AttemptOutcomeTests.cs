@@ -154,7 +154,7 @@ public sealed class AttemptOutcomeTests
         const string Queue = "root-cause";
         using ActivityListener listener = new()
         {
-            ShouldListenTo = static source => source.Name == RaftKvTelemetry.ActivitySource,
+            ShouldListenTo = static source => source.Name == "RaftKv.Node",
             Sample = static (ref span) => span.Name == $"process {Queue}" ? ActivitySamplingResult.AllData : ActivitySamplingResult.None,
         };
         ActivitySource.AddActivityListener(listener);

@@ -208,7 +208,7 @@ public sealed class MergedCompletionTests
         List<Activity> spans = [];
         using ActivityListener listener = new()
         {
-            ShouldListenTo = static source => source.Name == RaftKvTelemetry.ActivitySource,
+            ShouldListenTo = static source => source.Name == "RaftKv.Node",
             Sample = (ref _) => Environment.CurrentManagedThreadId == thread ? ActivitySamplingResult.AllData : ActivitySamplingResult.None,
             ActivityStopped = span => (Environment.CurrentManagedThreadId == thread ? spans : null)?.Add(span),
         };

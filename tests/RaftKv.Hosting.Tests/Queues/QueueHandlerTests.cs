@@ -202,7 +202,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
     {
         using ActivityListener listener = new()
         {
-            ShouldListenTo = static source => source.Name == RaftKvTelemetry.ActivitySource,
+            ShouldListenTo = static source => source.Name == "RaftKv.Node",
             Sample = static (ref span) =>
                 span.Name.EndsWith(" traced", StringComparison.Ordinal) ? ActivitySamplingResult.AllData : ActivitySamplingResult.None,
         };

@@ -69,10 +69,11 @@ public sealed class GroupStartTests
     }
 
     [Theory]
-    [InlineData(DiskFault.Fail, RaftKvError.Storage)]
-    [InlineData(DiskFault.Full, RaftKvError.NoSpace)]
-    public async Task A_start_fails_with_an_unknown_outcome_if_the_log_cannot_be_written(DiskFault fault, RaftKvError error)
+    [InlineData(RaftKvError.Storage)]
+    [InlineData(RaftKvError.NoSpace)]
+    public async Task A_start_fails_with_an_unknown_outcome_if_the_log_cannot_be_written(RaftKvError error)
     {
+        DiskFault fault = error == RaftKvError.NoSpace ? DiskFault.Full : DiskFault.Fail;
         await using HostCluster cluster = new(2);
         await cluster.StartHostAsync(1, _disk.Root);
         _disk.Faults = operation => operation is { Kind: DiskOperationKind.Write, Path: "wal/0000000000000000001.wal" } ? fault : DiskFault.None;

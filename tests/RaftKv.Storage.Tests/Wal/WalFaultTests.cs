@@ -8,11 +8,12 @@ namespace RaftKv.Storage.Tests.Wal;
 public sealed class WalFaultTests
 {
     [Theory]
-    [InlineData(DiskFault.Full)]
-    [InlineData(DiskFault.Fail, Traits = ["Category", "Long"])]
-    [InlineData(DiskFault.FailAfter, Traits = ["Category", "Long"])]
-    public void A_write_error_at_any_position_fails_only_its_batch_and_the_log_continues(DiskFault fault)
+    [InlineData(nameof(DiskFault.Full))]
+    [InlineData(nameof(DiskFault.Fail), Traits = ["Category", "Long"])]
+    [InlineData(nameof(DiskFault.FailAfter), Traits = ["Category", "Long"])]
+    public void A_write_error_at_any_position_fails_only_its_batch_and_the_log_continues(string faultName)
     {
+        DiskFault fault = Enum.Parse<DiskFault>(faultName);
         for (long position = 1; ; position++)
         {
             SimulatedDisk disk = WalWorld.Disk((ulong)position);

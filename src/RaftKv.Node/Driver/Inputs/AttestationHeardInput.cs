@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -6,8 +5,7 @@ namespace RaftKv.Node.Driver;
 /// <summary>Another member has sent its digest of a slice, or the majority's digest.</summary>
 /// <param name="from">The sender.</param>
 /// <param name="notice">The digest or verdict.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class AttestationHeardInput(NodeId from, AttestationNotice notice) : NodeInput
+internal sealed class AttestationHeardInput(NodeId from, AttestationNotice notice) : NodeInput
 {
     /// <summary>The sender.</summary>
     public NodeId From { get; } = from;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -8,8 +7,7 @@ namespace RaftKv.Node.Driver;
 /// <param name="from">The start of the slice.</param>
 /// <param name="digest">The digest and the start of the next slice, or null if the slice cannot be read.</param>
 /// <param name="damage">Why the slice cannot be read, or null if it can.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class AttestedInput(LogPosition position, ReadOnlyMemory<byte> from, SliceDigest? digest, string? damage = null) : NodeInput
+internal sealed class AttestedInput(LogPosition position, ReadOnlyMemory<byte> from, SliceDigest? digest, string? damage = null) : NodeInput
 {
     /// <summary>The entry.</summary>
     public LogPosition Position { get; } = position;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Storage;
 
 namespace RaftKv.Node.Driver;
@@ -11,8 +10,7 @@ namespace RaftKv.Node.Driver;
 /// A buffer is returned only if this member appended the command as leader and has led ever since. Any other buffer is left to the garbage collector,
 /// which costs memory but cannot corrupt a command. Rented buffers are not tracked, so a buffer that is never returned only costs an allocation.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class EnvelopePool
+internal sealed class EnvelopePool
 {
     // Buffer sizes are rounded up to multiples of this step. Long commands are not pooled, because copying them costs more than allocating.
     private const int SizeClassStepBytes = 64;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -6,8 +5,7 @@ namespace RaftKv.Node.Driver;
 /// <summary>Another node has sent its view of the group's membership.</summary>
 /// <param name="from">The sender.</param>
 /// <param name="notice">The sender's configuration.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class MembersHeardInput(NodeId from, MemberNotice notice) : NodeInput
+internal sealed class MembersHeardInput(NodeId from, MemberNotice notice) : NodeInput
 {
     /// <summary>The sender.</summary>
     public NodeId From { get; } = from;

@@ -1,11 +1,8 @@
-using System.ComponentModel;
-
 namespace RaftKv.Node.Driver;
 
 /// <summary>A request to change the group's membership. Only the leader accepts it.</summary>
 /// <param name="change">The requested change.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract class MembershipInput(MembershipChange change) : RequestInput
+internal abstract class MembershipInput(MembershipChange change) : RequestInput
 {
     /// <summary>The requested change.</summary>
     public MembershipChange Change { get; } = change;

@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>An event for the driver to handle. The set of input types is closed, and nothing else reaches the driver.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract class NodeInput
+internal abstract class NodeInput
 {
     private protected NodeInput()
     {
@@ -14,8 +12,7 @@ public abstract class NodeInput
 }
 
 /// <summary>One tick of Raft's logical clock has passed.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class TickInput : NodeInput
+internal sealed class TickInput : NodeInput
 {
     private TickInput()
     {
@@ -27,8 +24,7 @@ public sealed class TickInput : NodeInput
 
 /// <summary>Messages arrived from another member.</summary>
 /// <param name="messages">In the order they arrived.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class MessagesInput(IReadOnlyList<Message> messages) : NodeInput
+internal sealed class MessagesInput(IReadOnlyList<Message> messages) : NodeInput
 {
     /// <summary>The messages, in the order they arrived.</summary>
     public IReadOnlyList<Message> Messages { get; } = messages;
@@ -39,8 +35,7 @@ public sealed class MessagesInput(IReadOnlyList<Message> messages) : NodeInput
 
 /// <summary>All work passed to <see cref="ILogSink.Persist"/> up to a Ready number is durable.</summary>
 /// <param name="readyNumber">The largest <see cref="Ready.Number"/> that is durable together with all earlier ones.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PersistedInput(long readyNumber) : NodeInput
+internal sealed class PersistedInput(long readyNumber) : NodeInput
 {
     /// <summary>The largest <see cref="Ready.Number"/> that is durable together with all earlier ones.</summary>
     public long ReadyNumber { get; } = readyNumber;
@@ -49,8 +44,7 @@ public sealed class PersistedInput(long readyNumber) : NodeInput
 /// <summary>The response to <see cref="ILogSink.Read"/>.</summary>
 /// <param name="range">The requested range.</param>
 /// <param name="entries">A prefix of the range. It has at least one entry, unless the log was truncated in the meantime.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class LogReadInput(LogRange range, ReadOnlyMemory<Entry> entries) : NodeInput
+internal sealed class LogReadInput(LogRange range, ReadOnlyMemory<Entry> entries) : NodeInput
 {
     /// <summary>The requested range.</summary>
     public LogRange Range { get; } = range;
@@ -61,8 +55,7 @@ public sealed class LogReadInput(LogRange range, ReadOnlyMemory<Entry> entries) 
 
 /// <summary>The response to <see cref="ILogSink.Release"/>. The log now begins after the given position.</summary>
 /// <param name="newBase">The last entry that is no longer kept.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ReleasedInput(LogPosition newBase) : NodeInput
+internal sealed class ReleasedInput(LogPosition newBase) : NodeInput
 {
     /// <summary>The last entry that is no longer kept.</summary>
     public LogPosition Base { get; } = newBase;
@@ -71,8 +64,7 @@ public sealed class ReleasedInput(LogPosition newBase) : NodeInput
 /// <summary>The response to <see cref="IApplySink.Apply"/>. The state machine has applied everything up to a position.</summary>
 /// <param name="through">The last entry applied, of whatever kind.</param>
 /// <param name="results">The results of this node's own proposals among the applied entries.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class AppliedInput(LogPosition through, IReadOnlyList<ProposalAnswer> results) : NodeInput
+internal sealed class AppliedInput(LogPosition through, IReadOnlyList<ProposalAnswer> results) : NodeInput
 {
     /// <summary>The last entry applied, of whatever kind.</summary>
     public LogPosition Through { get; } = through;
@@ -83,8 +75,7 @@ public sealed class AppliedInput(LogPosition through, IReadOnlyList<ProposalAnsw
 
 /// <summary>The machine has finished a checkpoint.</summary>
 /// <param name="durable">The last command it includes.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class CheckpointedInput(LogPosition durable) : NodeInput
+internal sealed class CheckpointedInput(LogPosition durable) : NodeInput
 {
     /// <summary>The last command the checkpoint includes.</summary>
     public LogPosition Durable { get; } = durable;
@@ -93,8 +84,7 @@ public sealed class CheckpointedInput(LogPosition durable) : NodeInput
 /// <summary>Another member has reported how far it has durably applied the log.</summary>
 /// <param name="peer">The member.</param>
 /// <param name="applied">The index up to which entries are committed, durable and applied on that member.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PeerAppliedInput(NodeId peer, LogIndex applied) : NodeInput
+internal sealed class PeerAppliedInput(NodeId peer, LogIndex applied) : NodeInput
 {
     /// <summary>The member.</summary>
     public NodeId Peer { get; } = peer;
@@ -105,8 +95,7 @@ public sealed class PeerAppliedInput(NodeId peer, LogIndex applied) : NodeInput
 
 /// <summary>Messages to another member were dropped, because it is unreachable or its send queue is full.</summary>
 /// <param name="peer">The member.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PeerUnreachableInput(NodeId peer) : NodeInput
+internal sealed class PeerUnreachableInput(NodeId peer) : NodeInput
 {
     /// <summary>The member.</summary>
     public NodeId Peer { get; } = peer;
@@ -114,8 +103,7 @@ public sealed class PeerUnreachableInput(NodeId peer) : NodeInput
 
 /// <summary>Another member's connection has closed, and a new one was refused: its process is probably gone.</summary>
 /// <param name="peer">The member.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PeerGoneInput(NodeId peer) : NodeInput
+internal sealed class PeerGoneInput(NodeId peer) : NodeInput
 {
     /// <summary>The member.</summary>
     public NodeId Peer { get; } = peer;
@@ -123,8 +111,7 @@ public sealed class PeerGoneInput(NodeId peer) : NodeInput
 
 /// <summary>A worker has hit an error that is fatal to the node.</summary>
 /// <param name="reason">The error.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class FaultInput(RaftKvException reason) : NodeInput
+internal sealed class FaultInput(RaftKvException reason) : NodeInput
 {
     /// <summary>The error.</summary>
     public RaftKvException Reason { get; } = reason;

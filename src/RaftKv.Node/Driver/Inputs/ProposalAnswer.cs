@@ -1,12 +1,9 @@
-using System.ComponentModel;
-
 namespace RaftKv.Node.Driver;
 
 /// <summary>The state machine's result for one of this node's own proposals.</summary>
 /// <param name="requestId">The proposal's request ID.</param>
 /// <param name="result">The result.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly struct ProposalAnswer(long requestId, CommandResult result)
+internal readonly struct ProposalAnswer(long requestId, CommandResult result)
 {
     /// <summary>The proposal's request ID.</summary>
     public long RequestId { get; } = requestId;

@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>A request to replicate a command and return its result.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract class ProposalInput : RequestInput
+internal abstract class ProposalInput : RequestInput
 {
     /// <summary>Copies a command, so that the caller may reuse its bytes.</summary>
     /// <param name="payload">The command.</param>

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace RaftKv.Node.Driver;
 
 /// <summary>A request for a linearizable read. It succeeds once the local state includes every write acknowledged before it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract class ReadInput : RequestInput
+internal abstract class ReadInput : RequestInput
 {
     /// <summary>Called once, on the driver's thread, when the local state machine has caught up. Must not call back into the driver.</summary>
     protected internal abstract void Succeed();

@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using RaftKv.Node.Persistence;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>The response to <see cref="ILogSink.Mend"/> and <see cref="ILogSink.BeginAnew"/>.</summary>
 /// <param name="damage">The remaining damage.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class RepairDoneInput(GroupDamage damage) : NodeInput
+internal sealed class RepairDoneInput(GroupDamage damage) : NodeInput
 {
     /// <summary>The remaining damage.</summary>
     public GroupDamage Damage { get; } = damage;

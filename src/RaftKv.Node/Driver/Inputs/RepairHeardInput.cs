@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -6,8 +5,7 @@ namespace RaftKv.Node.Driver;
 /// <summary>Another member has sent a log repair message.</summary>
 /// <param name="from">The sender.</param>
 /// <param name="notice">The message.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class RepairHeardInput(NodeId from, RepairNotice notice) : NodeInput
+internal sealed class RepairHeardInput(NodeId from, RepairNotice notice) : NodeInput
 {
     /// <summary>The sender.</summary>
     public NodeId From { get; } = from;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -8,8 +7,7 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 /// <param name="from">The sender.</param>
 /// <param name="report">The encoded report.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ReportHeardInput(NodeId from, ReadOnlyMemory<byte> report) : NodeInput
+internal sealed class ReportHeardInput(NodeId from, ReadOnlyMemory<byte> report) : NodeInput
 {
     /// <summary>The sender.</summary>
     public NodeId From { get; } = from;

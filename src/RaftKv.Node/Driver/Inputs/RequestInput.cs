@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace RaftKv.Node.Driver;
 
 /// <summary>An application request with a waiting caller. The driver completes each request exactly once.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract class RequestInput : NodeInput
+internal abstract class RequestInput : NodeInput
 {
     private protected RequestInput()
     {

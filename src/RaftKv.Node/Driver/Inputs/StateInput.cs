@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -7,8 +6,7 @@ namespace RaftKv.Node.Driver;
 
 /// <summary>An event of a snapshot fetch from another member.</summary>
 /// <param name="fetch">The number given to <see cref="IApplySink.Receive"/>.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract class StateInput(long fetch) : NodeInput
+internal abstract class StateInput(long fetch) : NodeInput
 {
     /// <summary>The number given to <see cref="IApplySink.Receive"/>.</summary>
     public long Fetch { get; } = fetch;
@@ -17,8 +15,7 @@ public abstract class StateInput(long fetch) : NodeInput
 /// <summary>More of the snapshot has arrived.</summary>
 /// <param name="fetch">The number given to <see cref="IApplySink.Receive"/>.</param>
 /// <param name="bytes">Bytes so far.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StateProgressedInput(long fetch, long bytes) : StateInput(fetch)
+internal sealed class StateProgressedInput(long fetch, long bytes) : StateInput(fetch)
 {
     /// <summary>Bytes so far.</summary>
     public long Bytes { get; } = bytes;
@@ -30,8 +27,7 @@ public sealed class StateProgressedInput(long fetch, long bytes) : StateInput(fe
 /// <summary>The snapshot is complete, durable and verified.</summary>
 /// <param name="fetch">The number given to <see cref="IApplySink.Receive"/>.</param>
 /// <param name="description">The snapshot's metadata.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StateFetchedInput(long fetch, SnapshotDescription description) : StateInput(fetch)
+internal sealed class StateFetchedInput(long fetch, SnapshotDescription description) : StateInput(fetch)
 {
     /// <summary>The snapshot's metadata.</summary>
     public SnapshotDescription Description { get; } = description;
@@ -40,21 +36,18 @@ public sealed class StateFetchedInput(long fetch, SnapshotDescription descriptio
 /// <summary>The snapshot fetch has failed.</summary>
 /// <param name="fetch">The number given to <see cref="IApplySink.Receive"/>.</param>
 /// <param name="reason">A description of the failure.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StateFailedInput(long fetch, string reason) : StateInput(fetch)
+internal sealed class StateFailedInput(long fetch, string reason) : StateInput(fetch)
 {
     /// <summary>A description of the failure.</summary>
     public string Reason { get; } = reason;
 }
 
 /// <summary>The response to <see cref="ILogSink.BeginInstall"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class InstallBegunInput : NodeInput;
+internal sealed class InstallBegunInput : NodeInput;
 
 /// <summary>The response to <see cref="IApplySink.Install"/>.</summary>
 /// <param name="durable">The last command that is now durable in the state machine.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class MachineInstalledInput(LogPosition durable) : NodeInput
+internal sealed class MachineInstalledInput(LogPosition durable) : NodeInput
 {
     /// <summary>The last command that is now durable in the state machine.</summary>
     public LogPosition Durable { get; } = durable;
@@ -64,16 +57,14 @@ public sealed class MachineInstalledInput(LogPosition durable) : NodeInput
 }
 
 /// <summary>The response to <see cref="ILogSink.EndInstall"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class InstallEndedInput : NodeInput;
+internal sealed class InstallEndedInput : NodeInput;
 
 /// <summary>
 /// A snapshot was opened for another member. The log after its position is retained until some time after <see cref="StateClosedInput"/>, so that the
 /// receiver can catch up from it.
 /// </summary>
 /// <param name="position">The last command that the snapshot includes.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract class StateOpenedInput(LogPosition position) : NodeInput
+internal abstract class StateOpenedInput(LogPosition position) : NodeInput
 {
     /// <summary>The last command that the snapshot includes.</summary>
     public LogPosition Position { get; } = position;
@@ -100,8 +91,7 @@ public abstract class StateOpenedInput(LogPosition position) : NodeInput
 
 /// <summary>A snapshot that was opened for another member has been closed.</summary>
 /// <param name="position">The last command that the snapshot includes.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StateClosedInput(LogPosition position) : NodeInput
+internal sealed class StateClosedInput(LogPosition position) : NodeInput
 {
     /// <summary>The last command that the snapshot includes.</summary>
     public LogPosition Position { get; } = position;

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace RaftKv.Node.Driver;
 
 /// <summary>
 /// Requests a graceful stop. New requests are rejected, requests in flight complete, and a leader transfers leadership. The driver then stops, at the
 /// latest after <see cref="NodeDriverOptions.StopTicks"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StopInput : NodeInput
+internal sealed class StopInput : NodeInput
 {
     private StopInput()
     {

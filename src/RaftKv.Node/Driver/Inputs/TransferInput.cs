@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>A request to transfer leadership.</summary>
 /// <param name="target">The intended leader, or null for the member with the most up-to-date log.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract class TransferInput(NodeId? target) : RequestInput
+internal abstract class TransferInput(NodeId? target) : RequestInput
 {
     /// <summary>The intended leader, or null for the member with the most up-to-date log.</summary>
     public NodeId? Target { get; } = target;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using RaftKv.Node.Transport;
 
 namespace RaftKv.Node.Driver;
@@ -7,8 +6,7 @@ namespace RaftKv.Node.Driver;
 /// <param name="receiver">Receives the snapshot. The caller retains ownership.</param>
 /// <param name="fetch">The fetch number, which the reports carry.</param>
 /// <param name="answer">Receives the reports.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class SnapshotIntake(IMachineReceiver receiver, long fetch, Action<NodeInput> answer) : ISnapshotSink
+internal sealed class SnapshotIntake(IMachineReceiver receiver, long fetch, Action<NodeInput> answer) : ISnapshotSink
 {
     private SnapshotDescription? _description;
 

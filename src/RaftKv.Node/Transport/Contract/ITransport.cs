@@ -75,7 +75,7 @@ public interface ITransport
     /// </remarks>
     /// <param name="to">The peer.</param>
     /// <param name="group">The group, or a channel of the library. Carry all 64 bits.</param>
-    /// <param name="datagram">The bytes, at most <see cref="IRaftNode.DatagramBytesMax"/>; kept until they are sent.</param>
+    /// <param name="datagram">The bytes, at most 64 KiB; kept until they are sent.</param>
     void SendDatagram(NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
         // The default exists for transports that were written before datagrams.

@@ -1,4 +1,4 @@
 namespace RaftKv.Raft.Messages;
 
 /// <summary>The leader asks its successor to campaign immediately (thesis 3.10).</summary>
-public sealed class TimeoutNow() : Message(MessageKind.TimeoutNow);
+internal sealed class TimeoutNow() : Message(MessageKind.TimeoutNow);

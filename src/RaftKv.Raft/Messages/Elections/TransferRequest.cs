@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Messages;
 
 /// <summary>Asks the leader to transfer leadership (thesis 3.10).</summary>
-public sealed class TransferRequest() : Message(MessageKind.TransferRequest)
+internal sealed class TransferRequest() : Message(MessageKind.TransferRequest)
 {
     /// <summary>The member that should become the leader.</summary>
     public required NodeId Target { get; init; }

@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Messages;
 
 /// <summary>Asks for a vote (Raft 5.2).</summary>
-public sealed class VoteRequest() : Message(MessageKind.VoteRequest)
+internal sealed class VoteRequest() : Message(MessageKind.VoteRequest)
 {
     /// <summary>The sender's last entry (Raft 5.4.1).</summary>
     public required LogPosition Last { get; init; }

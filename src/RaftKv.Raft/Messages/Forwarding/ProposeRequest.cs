@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Messages;
 
 /// <summary>Commands forwarded to the leader. Only the leader of the message's term accepts them.</summary>
-public sealed class ProposeRequest() : Message(MessageKind.ProposeRequest)
+internal sealed class ProposeRequest() : Message(MessageKind.ProposeRequest)
 {
     /// <summary>The proposer's session, which changes with each restart.</summary>
     public required long Session { get; init; }

@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Messages;
 
 /// <summary>The response to forwarded proposals, with one result for each command.</summary>
-public sealed class ProposeResponse() : Message(MessageKind.ProposeResponse)
+internal sealed class ProposeResponse() : Message(MessageKind.ProposeResponse)
 {
     /// <summary>The session from the request.</summary>
     public required long Session { get; init; }

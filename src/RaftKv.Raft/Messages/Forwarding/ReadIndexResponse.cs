@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Messages;
 
 /// <summary>The response to a read index request. A quorum confirmed the sender's leadership after the request arrived (thesis 6.4).</summary>
-public sealed class ReadIndexResponse() : Message(MessageKind.ReadIndexResponse)
+internal sealed class ReadIndexResponse() : Message(MessageKind.ReadIndexResponse)
 {
     /// <summary>The session from the request.</summary>
     public required long Session { get; init; }

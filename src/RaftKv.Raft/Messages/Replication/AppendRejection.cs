@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Messages;
 
 /// <summary>Rejects an append, because the follower's log does not contain the entry that precedes the new entries (Raft 5.3).</summary>
-public sealed class AppendRejection() : Message(MessageKind.AppendRejection)
+internal sealed class AppendRejection() : Message(MessageKind.AppendRejection)
 {
     /// <summary>The previous index of the rejected request.</summary>
     public required LogIndex Previous { get; init; }

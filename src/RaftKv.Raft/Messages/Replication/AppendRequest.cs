@@ -6,7 +6,7 @@ namespace RaftKv.Raft.Messages;
 /// <summary>
 /// Replicates entries from the leader (AppendEntries, Raft 5.3). A request without entries probes whether the logs match at a position.
 /// </summary>
-public sealed class AppendRequest : Message
+internal sealed class AppendRequest : Message
 {
     private LogPosition _previousPosition;
     private LogIndex _commitIndex;

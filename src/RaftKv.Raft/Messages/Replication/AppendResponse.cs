@@ -3,7 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftKv.Raft.Messages;
 
 /// <summary>Acknowledges entries. It is sent only after they are durable, or a crash could lose a committed entry (Raft figure 2).</summary>
-public sealed class AppendResponse : Message
+internal sealed class AppendResponse : Message
 {
     private LogIndex _matchIndex;
 

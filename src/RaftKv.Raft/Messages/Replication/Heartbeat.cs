@@ -3,7 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftKv.Raft.Messages;
 
 /// <summary>A message without entries that maintains the leader's authority (Raft 5.2).</summary>
-public sealed class Heartbeat : Message
+internal sealed class Heartbeat : Message
 {
     private LogIndex _commitIndex;
     private long _round;

@@ -3,7 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftKv.Raft.Messages;
 
 /// <summary>Acknowledges a heartbeat. It also notifies a deposed leader of the newer term.</summary>
-public sealed class HeartbeatResponse : Message
+internal sealed class HeartbeatResponse : Message
 {
     private long _round;
 

@@ -3,7 +3,7 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Raft.Messages;
 
 /// <summary>Tells a follower to fetch a snapshot, because the leader has compacted the entries that the follower needs (Raft 7).</summary>
-public sealed class SnapshotOffer() : Message(MessageKind.SnapshotOffer)
+internal sealed class SnapshotOffer() : Message(MessageKind.SnapshotOffer)
 {
     /// <summary>The position before the leader's first entry.</summary>
     public required LogPosition AtLeast { get; init; }

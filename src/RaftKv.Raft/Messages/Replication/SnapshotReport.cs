@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Messages;
 
 /// <summary>Reports the progress of a snapshot transfer to the leader. An <see cref="AppendResponse"/> reports its completion.</summary>
-public sealed class SnapshotReport() : Message(MessageKind.SnapshotReport)
+internal sealed class SnapshotReport() : Message(MessageKind.SnapshotReport)
 {
     /// <summary>Whether the transfer failed. The leader may then offer the snapshot again.</summary>
     public required bool Failed { get; init; }

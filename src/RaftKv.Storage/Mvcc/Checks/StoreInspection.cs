@@ -10,5 +10,5 @@ namespace RaftKv.Storage.Mvcc;
 /// <param name="OlderVersions">Superseded versions and deletions kept for reads at older revisions.</param>
 /// <param name="FileBytes">Bytes up to the last page in use.</param>
 /// <param name="FreeBytes">How many of those bytes are free.</param>
-public sealed record StoreInspection(int PageSizeBytes, long Checkpoint, long Revision, long CompactedRevision, StorePosition Applied, long Keys,
+internal sealed record StoreInspection(int PageSizeBytes, long Checkpoint, long Revision, long CompactedRevision, StorePosition Applied, long Keys,
     long OlderVersions, long FileBytes, long FreeBytes);

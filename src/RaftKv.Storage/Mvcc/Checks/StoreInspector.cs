@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Inspects a store that is not open, without changing it.</summary>
 /// <remarks>If the file is a compressed backup, each call first decompresses it into the system's temporary folder.</remarks>
-public static class StoreInspector
+internal static class StoreInspector
 {
     private const long CacheBytes = 16L << 20;
 

@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Wal;
 /// <param name="Groups">The groups, in ascending order.</param>
 /// <param name="TornTail">A write that a crash interrupted. It is not damage, and opening the log truncates it.</param>
 /// <param name="Damage">What is damaged or missing, in the order of the log.</param>
-public sealed record WalVerification(
+internal sealed record WalVerification(
     IReadOnlyList<WalSegmentInfo> Segments, IReadOnlyList<WalGroupInfo> Groups, WalTornTail? TornTail, IReadOnlyList<WalDamage> Damage)
 {
     /// <summary>Whether all durable data is intact.</summary>
@@ -24,14 +24,14 @@ public sealed record WalVerification(
 /// <param name="UsedBytes">Where its records end.</param>
 /// <param name="Records">The number of intact records.</param>
 /// <param name="IsSealed">Whether the log continues in the next segment.</param>
-public sealed record WalSegmentInfo(string File, long Sequence, long FileBytes, long UsedBytes, int Records, bool IsSealed);
+internal sealed record WalSegmentInfo(string File, long Sequence, long FileBytes, long UsedBytes, int Records, bool IsSealed);
 
 /// <summary>One group.</summary>
 /// <param name="Group">Its number.</param>
 /// <param name="FirstIndex">The first entry.</param>
 /// <param name="LastIndex">The last entry; one less than the first when there is none.</param>
 /// <param name="StateBytes">Length of its state blob.</param>
-public sealed record WalGroupInfo(long Group, long FirstIndex, long LastIndex, int StateBytes);
+internal sealed record WalGroupInfo(long Group, long FirstIndex, long LastIndex, int StateBytes);
 
 /// <summary>One record, as docs/format.md describes it.</summary>
 /// <param name="Offset">Where it begins in its file.</param>
@@ -42,4 +42,4 @@ public sealed record WalGroupInfo(long Group, long FirstIndex, long LastIndex, i
 /// <param name="Kind">The caller's byte.</param>
 /// <param name="StoredBytes">Payload bytes as stored.</param>
 /// <param name="RawBytes">Payload bytes before compression.</param>
-public sealed record WalRecordInfo(long Offset, string Type, long Group, long Index, long Tag, byte Kind, int StoredBytes, int RawBytes);
+internal sealed record WalRecordInfo(long Offset, string Type, long Group, long Index, long Tag, byte Kind, int StoredBytes, int RawBytes);

@@ -8,7 +8,7 @@ namespace RaftKv.Testing.Checkers;
 /// It uses the search of Wing and Gong (1993) with Lowe's memoization (Testing for Linearizability, 2017), separately for each part of the state. A
 /// call with an unknown outcome may take effect at any time after its start, or never.
 /// </remarks>
-public static class LinearizabilityChecker
+internal static class LinearizabilityChecker
 {
     private const long InitialStepBudget = 4096;
 

@@ -1,7 +1,7 @@
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>Whether a history is linearizable.</summary>
-public enum LinearizabilityOutcome
+internal enum LinearizabilityOutcome
 {
     /// <summary>A valid order of the calls exists.</summary>
     Linearizable,
@@ -16,7 +16,7 @@ public enum LinearizabilityOutcome
 /// <summary>What <see cref="LinearizabilityChecker"/> found.</summary>
 /// <typeparam name="TCall">The type of a request.</typeparam>
 /// <typeparam name="TAnswer">The type of a response.</typeparam>
-public sealed class LinearizabilityVerdict<TCall, TAnswer>
+internal sealed class LinearizabilityVerdict<TCall, TAnswer>
 {
     /// <summary>Whether the history is linearizable.</summary>
     public required LinearizabilityOutcome Outcome { get; init; }

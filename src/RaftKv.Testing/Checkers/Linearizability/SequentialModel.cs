@@ -6,7 +6,7 @@ namespace RaftKv.Testing.Checkers;
 /// <typeparam name="TState">An immutable state with value equality. States that behave identically should be equal.</typeparam>
 /// <typeparam name="TCall">The type of a request.</typeparam>
 /// <typeparam name="TAnswer">The type of a response.</typeparam>
-public abstract class SequentialModel<TState, TCall, TAnswer>
+internal abstract class SequentialModel<TState, TCall, TAnswer>
     where TState : IEquatable<TState>
 {
     /// <summary>The state before the first call.</summary>

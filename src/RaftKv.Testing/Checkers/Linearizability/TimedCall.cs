@@ -7,7 +7,7 @@ namespace RaftKv.Testing.Checkers;
 /// <param name="started">When the call began, as any number that grows with time.</param>
 /// <param name="ended">When the response arrived, or <see cref="long.MaxValue"/> if there was none and the call may still take effect.</param>
 /// <param name="answer">The response. It is ignored if the call is pending.</param>
-public sealed class TimedCall<TCall, TAnswer>(TCall call, long started, long ended, TAnswer? answer)
+internal sealed class TimedCall<TCall, TAnswer>(TCall call, long started, long ended, TAnswer? answer)
 {
     /// <summary>The request.</summary>
     public TCall Call => call;

@@ -4,7 +4,7 @@ namespace RaftKv.Testing.Network;
 
 /// <summary>Receives the snapshots of a <see cref="PatternSnapshotSource"/>, and verifies every byte without storing it.</summary>
 /// <param name="held">The valid part that an earlier fetch received.</param>
-public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapshotSink
+internal sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapshotSink
 {
     private readonly Lock _lock = new();
     private readonly TaskCompletionSource<string?> _fetchCompletion = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -9,7 +9,7 @@ namespace RaftKv.Testing.Network;
 /// <param name="id">The snapshot's ID.</param>
 /// <param name="position">The log position that the snapshot includes. A request for a later position is refused.</param>
 /// <param name="length">The snapshot's length in bytes, which may be 0.</param>
-public sealed class PatternSnapshotSource(long id, LogPosition position, long length) : ISnapshotSource
+internal sealed class PatternSnapshotSource(long id, LogPosition position, long length) : ISnapshotSource
 {
     private const int BlockBytes = 64 * 1024;
 

@@ -8,7 +8,7 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Testing.Network;
 
 /// <summary>Records everything that a transport delivers.</summary>
-public sealed class TransportRecorder : ITransportReceiver
+internal sealed class TransportRecorder : ITransportReceiver
 {
     private volatile TaskCompletionSource? _resumeSignal;
     private int _unreachableCount;

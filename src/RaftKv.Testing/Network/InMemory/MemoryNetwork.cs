@@ -10,7 +10,7 @@ namespace RaftKv.Testing.Network;
 /// <see cref="SimulatedNetwork"/>. Messages are routed by member ID, so addresses are ignored.
 /// </summary>
 /// <param name="time">The clock. Default <see cref="TimeProvider.System"/>.</param>
-public sealed class MemoryNetwork(TimeProvider? time = null)
+internal sealed class MemoryNetwork(TimeProvider? time = null)
 {
     private readonly ConcurrentDictionary<NodeId, MemoryTransport> _transportsByMember = new();
     private readonly ConcurrentDictionary<(NodeId From, NodeId To), bool> _cutLinks = new();

@@ -7,7 +7,7 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Testing.Network;
 
 /// <summary>One member's end of a <see cref="MemoryNetwork"/>.</summary>
-public sealed class MemoryTransport : ITransport, IAsyncDisposable
+internal sealed class MemoryTransport : ITransport, IAsyncDisposable
 {
     private readonly MemoryNetwork _network;
     private readonly TimeProvider _timeProvider;

@@ -1,7 +1,7 @@
 namespace RaftKv.Testing.Network;
 
 /// <summary>How a simulated network treats messages.</summary>
-public sealed class NetworkFaults
+internal sealed class NetworkFaults
 {
     /// <summary>A network with a short delay and no faults.</summary>
     public static NetworkFaults None { get; } = new();

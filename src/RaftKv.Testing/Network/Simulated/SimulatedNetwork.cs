@@ -13,7 +13,7 @@ namespace RaftKv.Testing.Network;
 /// Carries messages between simulated members in virtual time. It can lose, duplicate, delay and reorder messages, and cut links in one or both
 /// directions. Every message is encoded in the wire format.
 /// </summary>
-public sealed class SimulatedNetwork
+internal sealed class SimulatedNetwork
 {
     // The backoff between a member's connection attempts.
     private const long RedialMicrosMin = 20_000;

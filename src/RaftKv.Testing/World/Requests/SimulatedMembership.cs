@@ -4,7 +4,7 @@ using RaftKv.Node.Driver;
 namespace RaftKv.Testing.World;
 
 /// <summary>A membership change in a simulated run. Read it between steps.</summary>
-public sealed class SimulatedMembership : MembershipInput
+internal sealed class SimulatedMembership : MembershipInput
 {
     internal SimulatedMembership(MembershipChange change)
         : base(change)

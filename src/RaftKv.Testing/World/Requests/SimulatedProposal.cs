@@ -4,7 +4,7 @@ using RaftKv.Node.Driver;
 namespace RaftKv.Testing.World;
 
 /// <summary>A proposal made in a simulated run; read it between steps.</summary>
-public sealed class SimulatedProposal : ProposalInput
+internal sealed class SimulatedProposal : ProposalInput
 {
     internal SimulatedProposal(ReadOnlySpan<byte> payload, EnvelopePool? pool)
         : base(payload, pool)

@@ -3,7 +3,7 @@ using RaftKv.Node.Driver;
 namespace RaftKv.Testing.World;
 
 /// <summary>A read barrier in a simulated run. Read it between steps.</summary>
-public sealed class SimulatedRead : ReadInput
+internal sealed class SimulatedRead : ReadInput
 {
     private readonly Action _serveRead;
 

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 namespace RaftKv.Testing.World;
 
 /// <summary>A leadership transfer in a simulated run. Read it between steps.</summary>
-public sealed class SimulatedTransfer : TransferInput
+internal sealed class SimulatedTransfer : TransferInput
 {
     internal SimulatedTransfer(NodeId? target)
         : base(target)

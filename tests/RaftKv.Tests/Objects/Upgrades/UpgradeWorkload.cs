@@ -34,10 +34,10 @@ internal sealed class UpgradeWorkload : Workload
 
     protected override int FormatMax => SimulatedBuildCatalog.KeyValueFormatMax;
 
-    public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
+    internal override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
         new KeyValueStateMachine(directory, Files, wakesWatchesInline: true);
 
-    public override void Close(NodeId member, IStateMachine machine)
+    internal override void Close(NodeId member, IStateMachine machine)
     {
         if (_members.Remove(member, out Member? open))
             _ = open.Store.DisposeAsync().AsTask();
@@ -45,14 +45,14 @@ internal sealed class UpgradeWorkload : Workload
             ((KeyValueStateMachine)machine).Dispose();
     }
 
-    public override string Draw(SplittableRandom random, int members, long number)
+    internal override string Draw(SplittableRandom random, int members, long number)
     {
         string action = random.Chance(0.15) ? "deploy" : random.Chance(0.08) ? "snapshot" : random.Chance(0.03) ? "compact"
             : random.Chance(0.02) ? "revert" : "act";
         return FormattableString.Invariant($"c{1 + random.Next(4)} {1 + random.Next(members)} {action} {number}");
     }
 
-    public override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random) =>
+    internal override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random) =>
         TryAsync(node, member => words.Split(' ')[0] switch
         {
             "deploy" => Deploy(node, NextBuild(member.Build, random)),
@@ -62,9 +62,9 @@ internal sealed class UpgradeWorkload : Workload
             _ => CreateTrustTracker(node) is { IsTrusted: true } trust ? ActAsync(member, trust, random) : Task.CompletedTask,
         });
 
-    public override Task WriteAsync(SimulatedNode node) => TryAsync(node, static member => member.Store.PutAsync("wake", "").AsTask());
+    internal override Task WriteAsync(SimulatedNode node) => TryAsync(node, static member => member.Store.PutAsync("wake", "").AsTask());
 
-    public override async Task<bool> ProbeAsync(SimulatedNode node)
+    internal override async Task<bool> ProbeAsync(SimulatedNode node)
     {
         _isEnding = true;
         foreach (SimulatedNode other in Nodes.Where(static other => other.IsWorking))
@@ -76,7 +76,7 @@ internal sealed class UpgradeWorkload : Workload
     public override bool IsSettled() =>
         Nodes.Where(node => node.IsWorking && !IsDamaged(node)).All(node => Inspect(MemberOf(node).Bank, Describe) is not null);
 
-    public override void Check(SimulatedNode node)
+    internal override void Check(SimulatedNode node)
     {
         BankReplica bank = MemberOf(node).Bank;
         if (!IsDamaged(node) && bank.Warning is { } warning && !warning.Contains("this build does not", StringComparison.Ordinal))
@@ -86,7 +86,7 @@ internal sealed class UpgradeWorkload : Workload
     }
 
     // The simulator replaces the disk of a damaged member when this throws.
-    public override string Fingerprint(SimulatedNode node) => MemberOf(node).Damage is { } damage
+    internal override string Fingerprint(SimulatedNode node) => MemberOf(node).Damage is { } damage
         ? throw damage
         : Inspect(MemberOf(node).Bank, Describe) ?? FormattableString.Invariant($"no state on {node.Id}: {MemberOf(node).Bank.Fault?.Message}");
 
