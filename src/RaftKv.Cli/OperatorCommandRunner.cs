@@ -1,6 +1,7 @@
 using System.Collections;
 using System.CommandLine;
 using System.CommandLine.Help;
+using RaftKv.Cli.Importing;
 using RaftKv.Cli.Live;
 using RaftKv.Cli.Offline;
 using RaftKv.Cli.Settings;
@@ -96,8 +97,10 @@ internal static class OperatorCommandRunner
         MemberCommands.CreateMoveLeaderCommand(output, new(variables)),
         KeyCommands.CreateGetCommand(output, new(variables)),
         KeyCommands.CreateListCommand(output, new(variables)),
-        KeyCommands.CreatePutCommand(output, new(variables)),
+        PutCommand.Create(output, new(variables)),
         KeyCommands.CreateDeleteCommand(output, new(variables)),
+        WatchCommand.Create(output, new(variables)),
+        ImportCommand.Create(output, new(variables)),
         ReplicatedObjectCommands.Create(output, () => new(variables)),
         JobCommands.Create(output, () => new(variables)),
         QueueCommands.Create(output, () => new(variables)),

@@ -22,6 +22,7 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
 
     private readonly ILogger _logger = StoreLogMessages.CreateLogger(storeOptions);
     private readonly AuditTrail _auditTrail = store.CreateAuditTrail(storeOptions.LoggerFactory);
+    private readonly OperatorWatchSender _watchSender = new(store, PageBytes);
 
     public void Serve(IOperatorConnection connection, CancellationToken stoppingToken)
     {
@@ -53,7 +54,8 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
 
     private OperatorResponse ExecuteAndAuditRequest(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
     {
-        AuditEntry auditEntry = new("tool", request.Operation ?? "", connection.Remote)
+        string action = request.Operation == OperatorRequest.PutWithOptions ? OperatorRequest.Put : request.Operation ?? "";
+        AuditEntry auditEntry = new("tool", action, connection.Remote)
         {
             User = (connection as OperatorConnection)?.CertificateSubject,
             OsAccount = request.Account,
@@ -64,6 +66,12 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
             auditEntry.Target.AddLiteral("change", membershipChange.Action.ToString());
             auditEntry.Target.AddJson(
                 JsonSerializer.SerializeToElement(membershipChange with { Action = default }, OperatorJsonContext.Default.MembershipOrder));
+        }
+        // A watch has no natural end, and reveals values from its start.
+        if (request.Operation == OperatorRequest.Watch)
+        {
+            _auditTrail.Record(auditEntry, AuditResult.Succeeded);
+            return ExecuteRequest(request, connection, stoppingToken);
         }
         OperatorResponse response;
         try
@@ -112,8 +120,12 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
                 return new OperatorResponse { Alarms = store.Operations.DisarmAsync(stoppingToken).GetAwaiter().GetResult() };
             case OperatorRequest.Diagnose:
                 return ServeDiagnosis(request, connection, stoppingToken);
-            case OperatorRequest.Put:
-                return new OperatorResponse { Revision = WaitForResult(store.PutAsync(request.Key, request.Value, null, stoppingToken)).Revision };
+            case OperatorRequest.Put or OperatorRequest.PutWithOptions:
+            case OperatorRequest.ImportCompare or OperatorRequest.ImportProbe or OperatorRequest.Import:
+                return new OperatorKeyWriter(store).RunAsync(request, stoppingToken).GetAwaiter().GetResult();
+            case OperatorRequest.Watch:
+                _watchSender.Serve(request, page => Send(connection, page), store.TimeProvider, stoppingToken);
+                return new OperatorResponse();
             case OperatorRequest.Delete:
                 DeleteResult deleteResult = WaitForResult(store.DeleteAsync(request.ToRange(), null, stoppingToken));
                 return new OperatorResponse { Revision = deleteResult.Revision, Count = deleteResult.Deleted };

@@ -75,7 +75,7 @@ public sealed class AwaitTests
     private static readonly string[] MayBlock =
     [
         // These implement synchronous interfaces: reads of backup files, requests on an operator's connection, and IDisposable.
-        "RangeRequestStream", "BackupReadAttempt", "OperatorRequestHandler", "BackupScheduler.Dispose",
+        "RangeRequestStream", "BackupReadAttempt", "OperatorRequestHandler", "OperatorWatchSender", "BackupScheduler.Dispose",
     ];
 
     private static readonly MemberAccessExpressionSyntax[] StoreAccesses = AccessesUnder("src/RaftKv/");

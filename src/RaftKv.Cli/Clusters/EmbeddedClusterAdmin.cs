@@ -5,6 +5,7 @@ using RaftKv.Hosting.Work;
 using RaftKv.Node;
 using RaftKv.Operations;
 using RaftKv.Raft;
+using RaftKv.Watch;
 
 namespace RaftKv.Cli.Clusters;
 
@@ -80,8 +81,55 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
     public async Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken) =>
         await (await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false)).CountAsync(range, cancellationToken).ConfigureAwait(false);
 
-    public async Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken) =>
-        await (await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false)).PutAsync(key, value, cancellationToken).ConfigureAwait(false);
+    public async Task WatchAsync(KeyRange range, long fromRevision, Action<WatchBatch> onBatch, CancellationToken cancellationToken)
+    {
+        HashSet<long> failedMembers = [];
+        for (StatusQueryResult? member = await ChooseFirstReadyMemberAsync(cancellationToken).ConfigureAwait(false); ;)
+        {
+            (MemberStatus status, long batchCount) = (member.Status!, 0);
+            void OnBatch(WatchBatch batch)
+            {
+                onBatch(batch);
+                (fromRevision, batchCount) = (batch.Revision + 1, batchCount + 1);
+            }
+            try
+            {
+                await member.Client.WatchAsync(range, fromRevision, OnBatch, cancellationToken).ConfigureAwait(false);
+                return;
+            }
+            // A failure without a code, such as a compacted revision, concerns the request and not the member.
+            catch (RaftKvException failure) when (failure.Error != RaftKvError.Unspecified)
+            {
+                // The first batch only announces the start. After a watch that got further, each member has another chance.
+                if (batchCount > 1)
+                    failedMembers.Clear();
+                else
+                    failedMembers.Add(status.Member);
+                // The given addresses may all be gone, so also try those that the member knew.
+                IEnumerable<EndPoint> knownAddresses = status.Members
+                    .Select(entry => MemberEndPoint.TryParse(entry.Address ?? "", out EndPoint? address) ? address : null).OfType<EndPoint>();
+                List<StatusQueryResult> responses =
+                    await QueryAllStatusesAsync(seedAddresses.Union(knownAddresses), cancellationToken).ConfigureAwait(false);
+                member = responses.Where(other => other.Status is not null && !failedMembers.Contains(other.Status.Member))
+                    .OrderBy(other => (other.Status!.Member == status.Member, other.Status.NotReadyReason is not null)).FirstOrDefault();
+                if (member is null)
+                    throw WithUpgradeAdvice(failure);
+            }
+        }
+    }
+
+    public async Task<OperatorResponse> WriteKeysAsync(OperatorRequest request, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await RunOnUpgradedMemberAsync(client => client.WriteKeysAsync(request, cancellationToken), cancellationToken)
+                .ConfigureAwait(false);
+        }
+        catch (RaftKvException refusal) when (refusal.Error == RaftKvError.FormatNotSpoken)
+        {
+            throw WithUpgradeAdvice(refusal);
+        }
+    }
 
     public async Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken) =>
         await (await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false)).DeleteAsync(range, cancellationToken).ConfigureAwait(false);
@@ -121,18 +169,28 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
     {
         if (request.WorkPrefix is not null)
             throw new IOException("--work-prefix needs --endpoints. With --peers, the member uses the prefix of its own application.");
+        return await RunOnUpgradedMemberAsync(client => client.RunJobOrQueueOperationAsync(request, cancellationToken), cancellationToken)
+            .ConfigureAwait(false);
+    }
+
+    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
+
+    // During a rollout, only the upgraded members know a new operation.
+    private async Task<T> RunOnUpgradedMemberAsync<T>(Func<MemberAdminClient, Task<T>> run, CancellationToken cancellationToken)
+    {
         StatusQueryResult firstMember = await ChooseFirstReadyMemberAsync(cancellationToken).ConfigureAwait(false);
         Queue<StatusQueryResult>? otherMembers = null;
         for (StatusQueryResult? nextMember = firstMember; ;)
         {
             try
             {
-                return await nextMember.Client.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false);
+                T result = await run(nextMember.Client).ConfigureAwait(false);
+                _chosenMemberResponse = nextMember;
+                return result;
             }
             catch (RaftKvException unsupportedError)
                 when (unsupportedError is { Error: RaftKvError.FormatNotSpoken, Outcome: WriteOutcome.NotApplied })
             {
-                // During a rollout, only the upgraded members know the operation.
                 otherMembers ??= new((await QueryAllStatusesAsync(cancellationToken).ConfigureAwait(false))
                     .Where(other => other.Status is { Leader: not null } status && status.Member != firstMember.Status!.Member));
                 if (!otherMembers.TryDequeue(out nextMember))
@@ -141,7 +199,9 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
         }
     }
 
-    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
+    private static RaftKvException WithUpgradeAdvice(RaftKvException failure) => failure.Error != RaftKvError.FormatNotSpoken
+        ? failure
+        : new RaftKvException($"{failure.Message} Upgrade at least one member.", failure.Outcome, null, failure) { Error = failure.Error };
 
     private async Task<MemberAdminClient> GetAnyMemberClientAsync(CancellationToken cancellationToken) =>
         (await ChooseFirstReadyMemberAsync(cancellationToken).ConfigureAwait(false)).Client;
@@ -164,10 +224,13 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
             ?? throw MemberErrorAggregator.Combine(responses.Select(response => response.Failure!));
     }
 
-    private async Task<List<StatusQueryResult>> QueryAllStatusesAsync(CancellationToken cancellationToken)
+    private Task<List<StatusQueryResult>> QueryAllStatusesAsync(CancellationToken cancellationToken) =>
+        QueryAllStatusesAsync(seedAddresses, cancellationToken);
+
+    private async Task<List<StatusQueryResult>> QueryAllStatusesAsync(IEnumerable<EndPoint> firstAddresses, CancellationToken cancellationToken)
     {
         List<StatusQueryResult> responses =
-            [.. await Task.WhenAll(seedAddresses.Select(address => QueryStatusAsync(address, cancellationToken))).ConfigureAwait(false)];
+            [.. await Task.WhenAll(firstAddresses.Select(address => QueryStatusAsync(address, cancellationToken))).ConfigureAwait(false)];
         // The second round finds members that only the leader knew.
         await QueryRemainingMembersAsync(responses, cancellationToken).ConfigureAwait(false);
         await QueryRemainingMembersAsync(responses, cancellationToken).ConfigureAwait(false);

@@ -6,6 +6,7 @@ using RaftKv.Diagnostics;
 using RaftKv.Etcd.Clients;
 using RaftKv.Hosting.Work;
 using RaftKv.Operations;
+using RaftKv.Watch;
 using MemberKind = RaftKv.Node.MemberKind;
 
 namespace RaftKv.Cli.Clusters;
@@ -116,8 +117,14 @@ internal sealed class EtcdApiClusterAdmin(string[] endpoints, EtcdCredentials cr
     public Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken) =>
         ClusterClient.CountAsync(range, null, cancellationToken).AsTask();
 
-    public Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken) =>
-        ClusterClient.PutAsync(key, value, null, cancellationToken).AsTask();
+    public async Task WatchAsync(KeyRange range, long fromRevision, Action<WatchBatch> onBatch, CancellationToken cancellationToken)
+    {
+        await foreach (WatchBatch batch in OperatorWatch.FollowAsync(ClusterClient, range, fromRevision, cancellationToken).ConfigureAwait(false))
+            onBatch(batch);
+    }
+
+    public Task<OperatorResponse> WriteKeysAsync(OperatorRequest request, CancellationToken cancellationToken) =>
+        new OperatorKeyWriter(ClusterClient).RunAsync(request, cancellationToken);
 
     public Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken) =>
         ClusterClient.DeleteAsync(range, null, cancellationToken).AsTask();

@@ -1,6 +1,7 @@
 using RaftKv.Diagnostics;
 using RaftKv.Hosting.Work;
 using RaftKv.Operations;
+using RaftKv.Watch;
 
 namespace RaftKv.Cli.Clusters;
 
@@ -42,7 +43,11 @@ internal interface IClusterAdmin : IAsyncDisposable
 
     Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken);
 
-    Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken);
+    /// <summary>Delivers the batches of <see cref="OperatorWatch"/>, each change once, until it is canceled or fails.</summary>
+    Task WatchAsync(KeyRange range, long fromRevision, Action<WatchBatch> onBatch, CancellationToken cancellationToken);
+
+    /// <summary>Runs a put or a step of an import with <see cref="OperatorKeyWriter"/>.</summary>
+    Task<OperatorResponse> WriteKeysAsync(OperatorRequest request, CancellationToken cancellationToken);
 
     Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken);
 

@@ -6,6 +6,7 @@ using RaftKv.Housekeeping;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
 using RaftKv.Operations;
+using RaftKv.Watch;
 
 namespace RaftKv.Cli.Clusters;
 
@@ -19,6 +20,9 @@ namespace RaftKv.Cli.Clusters;
 internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
 {
     private static readonly TimeSpan StatusTimeout = TimeSpan.FromSeconds(5);
+
+    // A member sends a message every two seconds.
+    private static readonly TimeSpan WatchTimeout = TimeSpan.FromSeconds(20);
 
     // Longer than the members' own request timeout.
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromMinutes(2);
@@ -48,12 +52,26 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
     public async Task<string> GetDiagnosticsJsonAsync(bool withHashes, CancellationToken cancellationToken) =>
         (await ReadAsync(new(OperatorRequest.Diagnose) { WithHashes = withHashes }, cancellationToken).ConfigureAwait(false)).Facts!;
 
-    /// <summary>Stores a value under a key.</summary>
-    public async Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+    /// <inheritdoc cref="IClusterAdmin.WriteKeysAsync"/>
+    public Task<OperatorResponse> WriteKeysAsync(OperatorRequest request, CancellationToken cancellationToken) =>
+        request.Operation is OperatorRequest.ImportCompare or OperatorRequest.ImportProbe
+            ? ReadAsync(request, cancellationToken)
+            : SendWriteRequestAsync(request, cancellationToken);
+
+    /// <summary>Delivers whole batches of changes, and an empty batch for each sign of life.</summary>
+    public Task WatchAsync(KeyRange range, long fromRevision, Action<WatchBatch> onBatch, CancellationToken cancellationToken)
     {
-        OperatorResponse response = await SendWriteRequestAsync(
-            new(OperatorRequest.Put) { Key = key, Value = value }, cancellationToken).ConfigureAwait(false);
-        return new PutResult { Revision = response.Revision };
+        List<WatchEvent> events = [];
+        void OnPage(OperatorResponse page)
+        {
+            events.AddRange((page.Pairs ?? []).Select(static pair => pair.ToWatchEvent()));
+            if (page.WatchedRevision is not { } revision)
+                return;
+            onBatch(new WatchBatch { Revision = revision, Events = events });
+            events = [];
+        }
+        OperatorRequest request = OperatorRequest.ForRange(OperatorRequest.Watch, range) with { Revision = fromRevision };
+        return SendRequestAsync(request, WriteOutcome.NotApplied, OnPage, onChunk: null, cancellationToken);
     }
 
     /// <summary>Deletes every key of a range, at one revision.</summary>
@@ -161,7 +179,12 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
 
         OperatorResponse SendAndReadResponses()
         {
-            TimeSpan timeout = request.Operation == OperatorRequest.Status ? StatusTimeout : RequestTimeout;
+            TimeSpan timeout = request.Operation switch
+            {
+                OperatorRequest.Status => StatusTimeout,
+                OperatorRequest.Watch => WatchTimeout,
+                _ => RequestTimeout,
+            };
             using IOperatorConnection connection = access.Connect(address, timeout, cancellationToken);
             byte[] message = Exchange(connection, JsonSerializer.SerializeToUtf8Bytes(request, OperatorJsonContext.Default.OperatorRequest));
             for (; ; message = Exchange(connection, null))

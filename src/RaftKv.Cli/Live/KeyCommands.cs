@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using RaftKv.Cli.Clusters;
@@ -7,7 +6,7 @@ using RaftKv.Cli.Tools;
 
 namespace RaftKv.Cli.Live;
 
-/// <summary><c>raftkv get</c>, <c>list</c>, <c>put</c> and <c>delete</c>: the keys of a running cluster.</summary>
+/// <summary><c>raftkv get</c>, <c>list</c> and <c>delete</c>: the keys of a running cluster.</summary>
 internal static class KeyCommands
 {
     // One server response must be able to hold a page of maximum-size values.
@@ -15,7 +14,7 @@ internal static class KeyCommands
 
     private const string NotTextMessage = "The value is not text; use --file or -o json.";
 
-    public static IReadOnlyList<string> CommandNames { get; } = ["get", "list", "put", "delete"];
+    public static IReadOnlyList<string> CommandNames { get; } = ["get", "list", "put", "delete", "watch", "import"];
 
     public static Command CreateGetCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
@@ -57,7 +56,7 @@ internal static class KeyCommands
     {
         (Option<bool> hexOption, Option<long> revisionOption, Option<bool> serializableOption) =
             (HexOption(), RevisionOption(), SerializableOption());
-        Argument<string> prefixArgument = new("prefix") { Description = "the key prefix", DefaultValueFactory = _ => "" };
+        Argument<string> prefixArgument = PrefixArgument();
         Option<bool> valuesOption = new("--values") { Description = "print each key with its value, separated by a tab" };
         Option<int> limitOption = new("--limit") { Description = "the maximum number of keys" };
         Command command = new("list", "list keys, all at one revision")
@@ -88,33 +87,13 @@ internal static class KeyCommands
                     output.Write((isFirstPair ? "{\"keys\":[" : ",") + CommandOutputWriter.FormatJson(KeyTextConverter.ToJson(pair, includeValues)));
                 else
                     output.WriteEscapedLine(
-                        FormatKey(pair.Key.Span, usesHex) + (includeValues ? $"\t{TerminalEscaper.Escape(pair.Value.Span)}" : ""));
+                        KeyTextConverter.Format(pair.Key.Span, usesHex) + (includeValues ? $"\t{TerminalEscaper.Escape(pair.Value.Span)}" : ""));
                 isFirstPair = false;
             }
             KeyRange range = KeyRange.Prefix(KeyTextConverter.Parse(parsed.GetValue(prefixArgument)!, usesHex));
             await cluster.ReadRangeAsync(range, readOptions, PrintPair, cancellationToken).ConfigureAwait(false);
             if (isJson)
                 output.WriteEscapedLine(isFirstPair ? "{\"keys\":[]}" : "]}");
-        });
-    }
-
-    public static Command CreatePutCommand(CommandOutputWriter output, ClusterConnectionOptions options)
-    {
-        (Argument<string> keyArgument, Option<bool> hexOption) = (KeyArgument(), HexOption());
-        Argument<string?> valueArgument = new("value") { Description = "the value as text", Arity = ArgumentArity.ZeroOrOne };
-        Option<string?> fileOption = new("--file") { Description = "a file with the raw value" };
-        Command command = new("put", "store a value under a key") { keyArgument, valueArgument, fileOption, hexOption };
-        return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
-        {
-            byte[] value = (parsed.GetValue(valueArgument), parsed.GetValue(fileOption)) switch
-            {
-                ({ } valueText, null) => Encoding.UTF8.GetBytes(valueText),
-                (null, { } path) => await ReadValueFromFileAsync(path, cancellationToken).ConfigureAwait(false),
-                _ => throw new IOException("Specify the value exactly once: either as an argument after the key, or with --file."),
-            };
-            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(keyArgument)!, parsed.GetValue(hexOption));
-            long revision = (await cluster.PutAsync(keyBytes, value, cancellationToken).ConfigureAwait(false)).Revision;
-            output.WriteJsonOrLines(format, new JsonObject { ["revision"] = revision }, $"Put at revision {revision}.");
         });
     }
 
@@ -136,36 +115,19 @@ internal static class KeyCommands
                 long count = await cluster.CountAsync(range, cancellationToken).ConfigureAwait(false);
                 string matchText = range.IsSingle ? "named" : "beginning with";
                 output.RequireConfirmation(
-                    confirmed: false, $"This deletes {FormatKeyCount(count)} {matchText} '{TerminalEscaper.Escape(keyBytes)}'.");
+                    confirmed: false, $"This deletes {KeyTextConverter.FormatCount(count)} {matchText} '{TerminalEscaper.Escape(keyBytes)}'.");
             }
             DeleteResult result = await cluster.DeleteAsync(range, cancellationToken).ConfigureAwait(false);
             JsonObject resultJson = new() { ["deleted"] = result.Deleted, ["revision"] = result.Revision };
-            output.WriteJsonOrLines(format, resultJson, $"Deleted {FormatKeyCount(result.Deleted)} at revision {result.Revision}.");
+            output.WriteJsonOrLines(format, resultJson, $"Deleted {KeyTextConverter.FormatCount(result.Deleted)} at revision {result.Revision}.");
         });
     }
 
-    // Reads in pieces, because a pipe has no length and a device may never end.
-    private static async Task<byte[]> ReadValueFromFileAsync(string path, CancellationToken cancellationToken)
-    {
-        await using FileStream file = File.OpenRead(path);
-        using MemoryStream value = new();
-        byte[] buffer = new byte[64 * 1024];
-        for (int count; (count = await file.ReadAsync(buffer, cancellationToken).ConfigureAwait(false)) > 0;)
-        {
-            value.Write(buffer, 0, count);
-            if (value.Length > StoreOptionLimits.RequestBytesMax)
-                throw new IOException($"{path} has more than {StoreOptionLimits.RequestBytesMax} bytes, which exceeds the maximum value size.");
-        }
-        return value.ToArray();
-    }
+    public static Argument<string> KeyArgument() => new("key") { Description = "the key" };
 
-    private static string FormatKey(ReadOnlySpan<byte> key, bool isHex) => isHex ? Convert.ToHexStringLower(key) : TerminalEscaper.Escape(key);
+    public static Argument<string> PrefixArgument() => new("prefix") { Description = "the key prefix", DefaultValueFactory = _ => "" };
 
-    private static string FormatKeyCount(long count) => count == 1 ? "1 key" : $"{count} keys";
-
-    private static Argument<string> KeyArgument() => new("key") { Description = "the key" };
-
-    private static Option<bool> HexOption() => new("--hex") { Description = "keys are hexadecimal" };
+    public static Option<bool> HexOption() => new("--hex") { Description = "keys are hexadecimal" };
 
     private static Option<long> RevisionOption() => new("--revision") { Description = "read at this revision" };
 

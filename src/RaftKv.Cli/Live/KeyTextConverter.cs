@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
+using RaftKv.Cli.Tools;
 
 namespace RaftKv.Cli.Live;
 
@@ -20,6 +21,11 @@ internal static class KeyTextConverter
             throw new IOException($"With --hex, a key must be pairs of hexadecimal digits, such as 6b6579, but the key is '{text}'.");
         }
     }
+
+    /// <summary>Formats a key for a line of text.</summary>
+    public static string Format(ReadOnlySpan<byte> key, bool isHex) => isHex ? Convert.ToHexStringLower(key) : TerminalEscaper.Escape(key);
+
+    public static string FormatCount(long count) => count == 1 ? "1 key" : $"{count} keys";
 
     /// <summary>Describes a pair as JSON. A key or value that is not UTF-8 is written as <c>keyBase64</c> or <c>valueBase64</c>.</summary>
     public static JsonObject ToJson(KeyValue pair, bool includeValue)

@@ -72,6 +72,13 @@ internal static class CommandLineValidator
             ? $"{FullCommandName(parsed.CommandResult)} has too many arguments. If the value of {option.Value} contains spaces, put it in quotes."
             : null;
 
+    /// <summary>Makes it a usage error to give both of two options that contradict each other.</summary>
+    public static void AllowOnlyOne(Command command, Option first, Option second) => command.Validators.Add(result =>
+    {
+        if (result.GetResult(first) is { Implicit: false } && result.GetResult(second) is { Implicit: false })
+            result.AddError($"Give either {first.Name} or {second.Name}, not both.");
+    });
+
     /// <summary>Replaces the .NET type in the parser's message about an invalid number.</summary>
     public static string ReplaceTypeNames(string message) =>
         Regex.Replace(message, @"expected type 'System\.(Nullable`1\[System\.)?Int(32|64)\]?'", "a whole number");

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 
@@ -37,12 +38,16 @@ internal sealed class CommandOutputWriter(TextWriter output, TextWriter errors)
     /// <summary>Returns a writer that reports results on the error stream, so that they do not mix with a command's data.</summary>
     public CommandOutputWriter ToErrorStream() => new(errors, errors);
 
+    /// <summary>Returns a writer for a command that runs until nobody reads its output.</summary>
+    public CommandOutputWriter ThatFailsOnClosedPipe() =>
+        ReferenceEquals(output, StandardStreams.Output) ? new(StandardStreams.OpenOutputThatFailsOnClosedPipe(), errors) : this;
+
     /// <summary>Writes a result, either as one line per field or as one JSON object.</summary>
     public void Write(string format, JsonObject result)
     {
         if (format == "json")
         {
-            output.WriteLine(result.ToJsonString(JsonOptions));
+            output.WriteLine(FormatJson(result));
             return;
         }
         foreach ((string name, JsonNode? value) in result)
@@ -52,12 +57,27 @@ internal sealed class CommandOutputWriter(TextWriter output, TextWriter errors)
     /// <summary>Reports a result, either as a JSON object or as the given lines of text.</summary>
     public void WriteJsonOrLines(string format, JsonObject result, params IEnumerable<string> lines)
     {
-        foreach (string line in format == "json" ? [result.ToJsonString(JsonOptions)] : lines)
+        foreach (string line in format == "json" ? [FormatJson(result)] : lines)
             WriteEscapedLine(line);
     }
 
-    /// <summary>Formats one value as JSON, for output that is streamed.</summary>
-    public static string FormatJson(JsonNode value) => value.ToJsonString(JsonOptions);
+    /// <summary>Formats one value as JSON in ASCII, which survives shells that decode a program's output with a code page.</summary>
+    public static string FormatJson(JsonNode value)
+    {
+        // The default encoder writes ASCII too, but makes values that are JSON unreadable by writing each quote as \u0022.
+        string json = value.ToJsonString(JsonOptions);
+        if (Ascii.IsValid(json))
+            return json;
+        StringBuilder ascii = new(2 * json.Length);
+        foreach (char character in json)
+        {
+            if (char.IsAscii(character))
+                ascii.Append(character);
+            else
+                ascii.Append(CultureInfo.InvariantCulture, $"\\u{(int)character:X4}");
+        }
+        return ascii.ToString();
+    }
 
     /// <summary>Reports the directories that were written.</summary>
     public void ReportWrittenDirectories(string format, string verb, IReadOnlyList<string> directories, long? revision, string? note = null)

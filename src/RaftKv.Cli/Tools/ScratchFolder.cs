@@ -1,15 +1,22 @@
 namespace RaftKv.Cli.Tools;
 
-/// <summary>Creates the temporary folders of commands.</summary>
+/// <summary>Creates the temporary folders and files of commands.</summary>
 internal static class ScratchFolder
 {
     /// <param name="purpose">A word for the folder's name.</param>
     /// <exception cref="IOException">The folder cannot be created, as in a container with a read-only root file system.</exception>
-    public static DirectoryInfo Create(string purpose)
+    public static DirectoryInfo Create(string purpose) => CreateOrExplain(() => Directory.CreateTempSubdirectory($"raftkv-{purpose}-"));
+
+    /// <summary>Creates an unbuffered file that disappears when it is closed, even if the process is killed.</summary>
+    /// <inheritdoc cref="Create"/>
+    public static FileStream CreateFile(string purpose) =>
+        CreateOrExplain(() => OwnerOnlyFiles.CreateTemporary(Path.GetTempPath(), $"raftkv-{purpose}"));
+
+    private static T CreateOrExplain<T>(Func<T> create)
     {
         try
         {
-            return Directory.CreateTempSubdirectory($"raftkv-{purpose}-");
+            return create();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

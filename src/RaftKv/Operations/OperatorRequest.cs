@@ -11,7 +11,15 @@ internal sealed record OperatorRequest(string Operation)
     public const string DisarmAlarms = "disarm";
     public const string Read = "read";
     public const string Count = "count";
+    public const string Watch = "watch";
     public const string Put = "put";
+
+    /// <summary>The same as <see cref="Put"/>, under a name that release 0.10 refuses. It would ignore the options, and remove an expiry.</summary>
+    public const string PutWithOptions = "put-with-options";
+
+    public const string ImportCompare = "import-compare";
+    public const string ImportProbe = "import-probe";
+    public const string Import = "import";
     public const string Delete = "delete";
     public const string Compact = "compact";
     public const string Erase = "erase";
@@ -30,7 +38,7 @@ internal sealed record OperatorRequest(string Operation)
     /// <summary>The former members to dismiss.</summary>
     public long[]? Members { get; init; }
 
-    /// <summary>Whether an erasure starts without waiting for the backups.</summary>
+    /// <summary>Whether an erasure starts without waiting for the backups, or an import overwrites.</summary>
     public bool Force { get; init; }
 
     /// <summary>The key, or the start of the range.</summary>
@@ -43,6 +51,18 @@ internal sealed record OperatorRequest(string Operation)
     public byte[]? End { get; init; }
 
     public ReadOnlyMemory<byte> Value { get; init; }
+
+    /// <summary>The new time to live of a put's key.</summary>
+    public long? TimeToLiveMillis { get; init; }
+
+    /// <summary>Whether a put removes its key's lease or time to live.</summary>
+    public bool Permanent { get; init; }
+
+    /// <summary>The mod revision that a put's key must have, 0 if the key must not exist, or null for no condition.</summary>
+    public long? IfRevision { get; init; }
+
+    /// <summary>The keys and values of a step of an import.</summary>
+    public IReadOnlyList<KeyValueDto>? Pairs { get; init; }
 
     public long Revision { get; init; }
 

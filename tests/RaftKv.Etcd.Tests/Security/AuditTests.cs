@@ -26,15 +26,22 @@ public sealed class AuditTests
         await cluster.SucceedAsync(["snapshot", "save", Path.Combine(cluster.Folder, "copy"), .. tls]);
         await cluster.RunAsync(["compact", "99", "--yes", .. tls]);
         await cluster.RunAsync(["member", "demote", "1", .. tls]);
+        await cluster.RunAsync(["watch", "balance/", "--from-revision=99", .. tls]);
+        await File.WriteAllTextAsync(Path.Combine(cluster.Folder, "keys.json"), """{"keys":[{"key":"balance/8","value":"5 euros"}]}""");
+        await cluster.SucceedAsync(["import", Path.Combine(cluster.Folder, "keys.json"), .. tls]);
 
         string[] trail = [.. cluster.Log.Lines.Where(line => line.Contains(" via=tool ", StringComparison.Ordinal))];
         Assert.Equal(
-            ["put Succeeded", "read Succeeded", "backup Succeeded", "compact Failed", "change-members Failed"],
+            [
+                "put Succeeded", "read Succeeded", "backup Succeeded", "compact Failed", "change-members Failed", "watch Succeeded",
+                "import-compare Succeeded", "import-probe Succeeded", "import Succeeded",
+            ],
             trail.Select(line => line.Split(':')[0]));
         Assert.All(trail, line => Assert.Contains($"user=\"CN=client\" account=\"{Account}\" remote=127.0.0.1:", line, StringComparison.Ordinal));
         Assert.EndsWith("key=\"balance/7\"", trail[0], StringComparison.Ordinal);
         Assert.EndsWith("revision=99", trail[3], StringComparison.Ordinal);
         Assert.EndsWith("change=Demote target.member=1", trail[4], StringComparison.Ordinal);
+        Assert.EndsWith("pairs.key=\"balance/8\"", trail[^1], StringComparison.Ordinal);
         Assert.DoesNotContain(cluster.Log.Lines, line => line.Contains("euros", StringComparison.Ordinal));
     }
 
@@ -74,7 +81,8 @@ public sealed class AuditTests
         Assert.Contains("/etcdserverpb.Auth/Authenticate Succeeded   etcd name=\"app\"", trail);
         Assert.Contains("/etcdserverpb.Auth/UserDelete Denied app  etcd name=\"root\"", trail);
         Assert.Contains("/etcdserverpb.KV/Put Denied app  etcd key=\"other\"", trail);
-        Assert.Contains($"/etcdserverpb.KV/Put Succeeded root {Account} tool key=\"by-tool\"", trail);
+        Assert.Contains(trail, line => line.StartsWith($"/etcdserverpb.KV/Txn Succeeded root {Account} tool ", StringComparison.Ordinal)
+            && line.Contains("key=\"by-tool\"", StringComparison.Ordinal));
         Assert.Contains("/etcdserverpb.KV/Compact Succeeded root  etcd revision=3", trail);
         Assert.Equal(level == "debug", trail.Contains("/etcdserverpb.KV/Put Succeeded app  etcd key=\"app/1\""));
         Assert.DoesNotContain("euros", server.Log, StringComparison.Ordinal);

@@ -25,6 +25,8 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
 
     public bool ServesOperators { get; init; } = true;
 
+    public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(30);
+
     public string? PreviousSharedSecret { get; set; }
 
     public Func<int, string?>? Zone { get; init; }
@@ -68,7 +70,7 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
             ServesOperators = ServesOperators,
             BackupEncryptionKey = BackupEncryptionKey,
             LogSegmentBytes = 4 * 1024 * 1024,
-            RequestTimeout = TimeSpan.FromSeconds(30),
+            RequestTimeout = RequestTimeout,
         });
         lock (Stores)
             Stores.Add(store);

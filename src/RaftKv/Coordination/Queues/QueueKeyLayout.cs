@@ -72,6 +72,14 @@ internal sealed class QueueKeyLayout
             ? idWithSuffix[..dotIndex]
             : idWithSuffix;
 
+    /// <summary>Whether a key has the form of a queue's key, whatever the queue's name is.</summary>
+    public static bool IsKeyOfAnyQueue(ReadOnlySpan<byte> key)
+    {
+        string[] segments = Encoding.Latin1.GetString(key).Split('/');
+        return segments is [_, .., "queue-paused" or "queue-has-peers"] or [_, .., "queue-consumers", _, _]
+            || (segments is [_, .., "items" or "taken" or "attempts" or "dead", var id] && QueueItemIdCodec.IsValid(ItemIdOf(id)));
+    }
+
     public static void ValidateDelay(TimeSpan delay)
     {
         if (delay < TimeSpan.Zero || delay > DelayMax)
