@@ -47,7 +47,14 @@ public sealed class Mirror : IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <remarks>A revision that changed nothing in the range is reached with the next change, or when the server reports progress.</remarks>
     public Task<MirrorView> WaitAsync(long revision, CancellationToken cancellationToken = default) =>
-        _cache.WaitAsync(view => view.Revision >= revision, cancellationToken);
+        WaitAsync(revision, requiresLeader: false, cancellationToken);
+
+    /// <inheritdoc cref="WaitAsync(long, CancellationToken)"/>
+    /// <param name="revision">The revision.</param>
+    /// <param name="requiresLeader">Whether the wait fails when no leader is reached, as with <see cref="Watch.WatchOptions.RequiresLeader"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public Task<MirrorView> WaitAsync(long revision, bool requiresLeader, CancellationToken cancellationToken = default) =>
+        _cache.WaitAsync(view => view.Revision >= revision, requiresLeader, cancellationToken);
 
     /// <summary>Stops updating the mirror.</summary>
     public ValueTask DisposeAsync() => _cache.StopAsync();

@@ -50,6 +50,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     private readonly RemoteWatchHub _watchHub;
     private readonly CachePrefixDeclarer _cachePrefixDeclarer;
     private readonly WatchStartRevisionResolver _watchStartResolver;
+    private readonly LeaderLossMonitor _leaderLossMonitor;
     private int _isClosed;
 
     /// <summary>Creates a client. It connects on the first request.</summary>
@@ -83,6 +84,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         _watchHub = new RemoteWatchHub(_balancer, _authenticator, resolvedOptions.WatchBufferBytes, _metrics, log, _clientClosedSource.Token);
         _watchStartResolver = new WatchStartRevisionResolver(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnlyOptions).ConfigureAwait(false)).Revision + 1);
+        _leaderLossMonitor = new LeaderLossMonitor(new CallTimeout(time, _requestTimeout), (key, readOptions) => RangeAsync(key, readOptions));
         Leases = new RemoteLeaseClient(_callRunner, _admission);
         _ttlWriter = new LeaseBackedTtlWriter(_writer, new SharedLeasePool(Leases, _leaseClock) { Queues = _admission.Queues });
         Administration = new ClusterAdministration(_balancer, _callRunner, _authenticator);
@@ -110,12 +112,17 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
 
     WriteQueues IRemoteStore.WriteQueues => _admission.Queues;
 
+    LeaderLossMonitor IRemoteStore.LeaderLossMonitor => _leaderLossMonitor;
+
     bool IRemoteStore.IsPlainEtcd => _writer.AreSessionsUnsupported;
 
     RestoreRecord IRemoteStore.LastKnownRestore => _writer.LastKnownRestore;
 
     ValueTask<RestoreRecord> IRemoteStore.ReadRestoreAsync(CancellationToken cancellationToken) =>
         _writer.AreSessionsUnsupported ? default : RestoreRecordReader.ReadAsync(_callRunner, cancellationToken);
+
+    ValueTask<HistoryId> IRemoteStore.ReadHistoryIdAsync(CancellationToken cancellationToken) =>
+        RestoreRecordReader.ReadHistoryIdAsync(_callRunner, cancellationToken);
 
     /// <inheritdoc/>
     public async ValueTask<PutResult> PutAsync(
@@ -261,7 +268,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     /// <inheritdoc/>
     /// <remarks>
     /// All watches share one stream. If it breaks, they resume on another member after the last delivered revision, and keep retrying without a
-    /// timeout. The server decides how often <see cref="WatchOptions.ReportsProgress"/> reports; etcd's default is every ten minutes.
+    /// timeout, unless <see cref="WatchOptions.RequiresLeader"/> is set. The server decides how often <see cref="WatchOptions.ReportsProgress"/>
+    /// reports; etcd's default is every ten minutes.
     /// </remarks>
     public IAsyncEnumerable<WatchBatch> WatchAsync(
         KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default)
@@ -272,7 +280,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         Task<long> startRevisionTask = watchOptions.FromRevision == 0
             ? _watchStartResolver.GetNextRevisionAsync(range)
             : Task.FromResult(watchOptions.FromRevision);
-        return _watchHub.WatchAsync(range, watchOptions, startRevisionTask, cancellationToken);
+        IAsyncEnumerable<WatchBatch> batches = _watchHub.WatchAsync(range, watchOptions, startRevisionTask, cancellationToken);
+        return watchOptions.RequiresLeader ? _leaderLossMonitor.GuardAsync(batches, range, cancellationToken) : batches;
     }
 
     /// <inheritdoc/>

@@ -70,6 +70,52 @@ public static class HostingExtensions
     }
 
     /// <summary>
+    /// Makes an open store, such as a member of a <c>MemoryCluster</c>, the application's store in a test. Everything that is registered for the
+    /// store follows it: handlers, jobs, views and health checks.
+    /// </summary>
+    /// <param name="services">The application's services. With <c>WebApplicationFactory</c>, those of <c>ConfigureServices</c>.</param>
+    /// <param name="store">The store. It stays open when the application stops.</param>
+    /// <param name="key">The service key of the store to replace. Default null, for the store that is registered without a key.</param>
+    /// <remarks>
+    /// Call it before or after <c>AddRaftKv</c>, or after <c>AddRaftKvClient</c>. The settings with which the application would open its own store
+    /// have no effect.
+    /// </remarks>
+    /// <exception cref="InvalidOperationException">The store's registration has already been replaced.</exception>
+    public static IServiceCollection UseRaftKvStore(this IServiceCollection services, KeyValueStore store, string? key = null)
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        ArgumentNullException.ThrowIfNull(store);
+        AddStore(services, key, configure: null);
+        StoreRegistration? registration = services.Where(static service => !service.IsKeyedService)
+            .Select(static service => service.ImplementationInstance).OfType<StoreRegistration>().FirstOrDefault(added => added.Key == key);
+        if (registration is null || !services.Contains(registration.Store))
+        {
+            throw new InvalidOperationException(
+                "The application's KeyValueStore has already been replaced. Call UseRaftKvStore once for each store, and do not register it yourself.");
+        }
+        // The container disposes of what a factory returns, but not of an instance.
+        Replace(registration.Store, ServiceDescriptor.KeyedSingleton(key, store));
+        Replace(registration.Interface, ServiceDescriptor.KeyedSingleton<IKeyValueStore>(key, store));
+        Replace(registration.Lifetime, ServiceDescriptor.Singleton<IHostedService>(provider =>
+        {
+            Attach(store, provider, key);
+            return new BorrowedStoreService();
+        }));
+        return services.PostConfigure<RaftKvOptions>(key ?? Options.DefaultName, options =>
+        {
+            options.InMemory = true;
+            options.LeaseTimeProvider = store.CustomLeaseClock ?? TimeProvider.System;
+            TestOptionOverrides.ApplyInMemoryMode(options);
+        });
+
+        void Replace(ServiceDescriptor original, ServiceDescriptor replacement)
+        {
+            if (services.IndexOf(original) is >= 0 and var index)
+                services[index] = replacement;
+        }
+    }
+
+    /// <summary>
     /// Adds a node that replicates your own state machine, and is configured by the section <c>RaftNode</c>. Inject
     /// <see cref="HostedNode{TMachine}"/> to use it.
     /// </summary>
@@ -125,12 +171,14 @@ public static class HostingExtensions
                 .PostConfigure<IServiceProvider>(TestOptionOverrides.Apply).ValidateOnStart();
             services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftKvOptions>, RaftKvOptionsValidator>());
             services.AddSingleton(new RegisteredMember(provider => provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName)));
-            services.AddKeyedSingleton(
-                key, (provider, _) => new StoreServiceProviderBinding(provider, key).BindTo(CreateStore(provider, optionsName)));
-            services.AddKeyedSingleton<IKeyValueStore>(key, (provider, _) => builder.GetStore(provider));
-            services.AddSingleton<IHostedService>(provider => MemberLifetimeService.Create(
-                provider, new StoreMember(builder.GetStore(provider)), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName),
-                new GuardedLogger<KeyValueStore>(provider)));
+            StoreRegistration registration = new(
+                key,
+                ServiceDescriptor.KeyedSingleton(key, (provider, _) => Attach(CreateStore(provider, optionsName), provider, key)),
+                ServiceDescriptor.KeyedSingleton<IKeyValueStore>(key, (provider, _) => builder.GetStore(provider)),
+                ServiceDescriptor.Singleton<IHostedService>(provider => MemberLifetimeService.Create(
+                    provider, new StoreMember(builder.GetStore(provider)),
+                    provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName), new GuardedLogger<KeyValueStore>(provider))));
+            services.Add([registration.Store, registration.Interface, registration.Lifetime, ServiceDescriptor.Singleton(registration)]);
         }
         if (configure is not null)
             optionsBuilder.Configure(configure);
@@ -154,11 +202,14 @@ public static class HostingExtensions
     {
         RaftKvOptions options = provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName);
         options.SuspendBackgroundWork |= BackgroundWorkGate.IsSuspendedInConfiguration(provider);
-        KeyValueStore store = MemberDirectorySelector.CreateMember(
+        return MemberDirectorySelector.CreateMember(
             provider, options, static storeOptions => KeyValueStore.Prepare(storeOptions, opensOnDemand: true), static store => store.Completion);
+    }
+
+    private static KeyValueStore Attach(KeyValueStore store, IServiceProvider provider, string? key)
+    {
         store.Operations.JobAndQueueHandler = new JobAndQueueAdminHandler(
-            store, provider.GetService<TimeProvider>() ?? TimeProvider.System,
-            WorkPrefix.Of(provider, optionsName == Options.DefaultName ? null : optionsName)).RunAndSerializeAsync;
-        return store;
+            store, provider.GetService<TimeProvider>() ?? TimeProvider.System, WorkPrefix.Of(provider, key)).RunAndSerializeAsync;
+        return new StoreServiceProviderBinding(provider, key).BindTo(store);
     }
 }

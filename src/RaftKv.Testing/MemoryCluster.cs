@@ -40,7 +40,12 @@ public sealed class MemoryCluster : IAsyncDisposable
     public static Task<MemoryCluster> StartAsync(int members = 3, TimeProvider? leaseTime = null, CancellationToken cancellationToken = default) =>
         StartAsync(members, leaseTime, new KeyValueStoreOptions().RequestTimeout, cancellationToken);
 
-    internal static async Task<MemoryCluster> StartAsync(
+    /// <inheritdoc cref="StartAsync(int, TimeProvider, CancellationToken)"/>
+    /// <param name="members">The number of voters, from 1 to 9.</param>
+    /// <param name="leaseTime">The clock for the expiry of leases and locks, or null for the system clock.</param>
+    /// <param name="requestTimeout">The members' <see cref="KeyValueStoreOptions.RequestTimeout"/>. A short one speeds up tests of outages.</param>
+    /// <param name="cancellationToken">Cancels the start.</param>
+    public static async Task<MemoryCluster> StartAsync(
         int members, TimeProvider? leaseTime, TimeSpan requestTimeout, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(members, 1);

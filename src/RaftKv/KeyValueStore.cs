@@ -54,6 +54,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _completion.MarkFailureAsObserved();
         _closingSignal = new ClosingSignal(_completion, () => _node.Stopped.IsCompleted);
         _leaderChangedDispatcher = new LeaderChangedDispatcher(this);
+        LeaderLossMonitor = new LeaderLossMonitor(_node.CallTimeout, (key, readOptions) => RangeAsync(key, readOptions));
+        HistoryIdReader = new HistoryIdReader(_node, _reader);
         _beginSnapshotCopy = () =>
             StoreSnapshotCopy.CheckpointAndOpen(_machine, _reader, _node.Status.ActiveFormat.Machine, options.CreateBackupKeyRing().Current);
         if (options.ServesOperators)
@@ -105,6 +107,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public KeyValueStoreStatus Status => _components.Status;
 
     internal WatchHub Watches => _components.Watches;
+
+    internal LeaderLossMonitor LeaderLossMonitor { get; }
+
+    internal HistoryIdReader HistoryIdReader { get; }
 
     internal HistorySizeMonitor HistoryMonitor => _components.HistoryMonitor;
 
@@ -479,9 +485,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         WatchOptions watchOptions = options ?? WatchOptions.Default;
         _validator.CheckRange(range);
         StoreRequestValidator.CheckBatchBytes(watchOptions.BatchBytesMax);
-        return _node.IsOpen
-            ? new ChangeFeed(Watches, _machine.RevisionSignal, _node.Time, range, watchOptions).FollowAsync(cancellationToken)
+        IAsyncEnumerable<WatchBatch> batches = _node.IsOpen
+            ? WatchOpenStoreAsync(range, watchOptions, cancellationToken)
             : WatchAfterOpenAsync(range, watchOptions, cancellationToken);
+        return watchOptions.RequiresLeader ? LeaderLossMonitor.GuardAsync(batches, range, cancellationToken) : batches;
     }
 
     /// <summary>Opens a set of watches that one task can follow together. With <see cref="WatchAsync"/>, each watch needs its own task.</summary>
@@ -725,6 +732,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         return sweepGate.MustDelayLocalRead() ? sweepGate.WaitIfSoleVoterAsync(listKeys(request), cancellationToken) : ValueTask.CompletedTask;
     }
 
+    private IAsyncEnumerable<WatchBatch> WatchOpenStoreAsync(KeyRange range, WatchOptions watchOptions, CancellationToken cancellationToken) =>
+        new ChangeFeed(Watches, _machine.RevisionSignal, _node.Time, range, watchOptions).FollowAsync(cancellationToken);
+
     // Does not use InPlace: the caller's code runs after an await in an iterator, and must not run on the library's threads.
     private async IAsyncEnumerable<WatchBatch> WatchAfterOpenAsync(
         KeyRange range, WatchOptions watchOptions, [EnumeratorCancellation] CancellationToken cancellationToken)
@@ -732,7 +742,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         await _node.OpenOnDemandAsync().OrCanceled(cancellationToken).ConfigureAwait(false);
         // Start at the revision at which the store opened, because other callers that waited for it may have written already.
         WatchOptions optionsWithStartRevision = watchOptions.WithStartRevisionIfUnset(_node.RevisionAtOpen + 1);
-        await foreach (WatchBatch batch in WatchAsync(range, optionsWithStartRevision, cancellationToken).ConfigureAwait(false))
+        await foreach (WatchBatch batch in WatchOpenStoreAsync(range, optionsWithStartRevision, cancellationToken).ConfigureAwait(false))
             yield return batch;
     }
 

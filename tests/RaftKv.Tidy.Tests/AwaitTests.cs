@@ -19,6 +19,9 @@ public sealed class AwaitTests
         // These read the history for watches, which must not delay the apply thread.
         "RevisionSignal", "ChangeFeed", "WatchHub", "WatchSet",
 
+        // These pass on the batches of a watch and the snapshots of a view, which arrive on the thread pool.
+        "LeaderLossMonitor.GuardAsync", "Requirement.ExplainCancellationAsync",
+
         // These call a cloud SDK, which needs the thread pool anyway.
         "BucketRequest", "BucketTarget", "RangeRequestStream",
 

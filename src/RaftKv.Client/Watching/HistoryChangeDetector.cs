@@ -11,18 +11,19 @@ namespace RaftKv.Client.Watching;
 /// continue in another history. Used by one task at a time.
 /// </summary>
 /// <remarks>
-/// The history has changed if the store's record of a restore differs, or if its revision is below one that a stream has reported. The second test
-/// also works on etcd. It uses a linearizable read, so a lagging member does not pass for a restore.
+/// The history has changed if the store's record of a restore or its cluster's identity differs, or if its revision is below one that a stream has
+/// reported. The last test also works on etcd. It uses a linearizable read, so a lagging member does not pass for a restore.
 /// </remarks>
 internal sealed class HistoryChangeDetector
 {
     private RestoreRecord? _restore;
+    private long? _cluster;
     private long _highestRevision;
 
     public void Observe(WatchResponse response) => _highestRevision = Math.Max(_highestRevision, response.Header?.Revision ?? 0);
 
     /// <summary>Forgets the history, because no watch depends on it.</summary>
-    public void Reset() => (_restore, _highestRevision) = (null, 0);
+    public void Reset() => (_restore, _cluster, _highestRevision) = (null, null, 0);
 
     /// <summary>Returns the store's current revision if its history has changed, and otherwise null.</summary>
     /// <param name="connection">The endpoint of the next stream.</param>
@@ -31,10 +32,14 @@ internal sealed class HistoryChangeDetector
     /// <exception cref="RpcException">The endpoint has failed, or has rejected the token.</exception>
     public async Task<long?> FindChangeAsync(EndpointConnection connection, CallOptions options, IReadOnlyList<ByteString> watchedKeys)
     {
-        RestoreRecord? restore = await RestoreRecordReader.TryReadAsync(connection, options).ConfigureAwait(false);
+        HistoryId? history = await RestoreRecordReader.TryReadAsync(connection, options).ConfigureAwait(false);
+        RestoreRecord? restore = history?.Restore;
+        long? cluster = history is { Cluster: not 0 } known ? known.Cluster : null;
         long? revision = _highestRevision == 0 ? null : await ReadRevisionAsync(connection, options, watchedKeys).ConfigureAwait(false);
-        bool hasChanged = revision < _highestRevision || (restore is not null && _restore is not null && restore != _restore);
+        bool hasChanged = revision < _highestRevision || (restore is not null && _restore is not null && restore != _restore)
+            || (cluster is not null && _cluster is not null && cluster != _cluster);
         _restore = restore ?? _restore;
+        _cluster = cluster ?? _cluster;
         if (!hasChanged)
             return null;
         _highestRevision = 0;

@@ -25,8 +25,11 @@ internal sealed class SessionWriteService(
         RestoreRevision = store.LocalRestoreRecord.Revision,
     };
 
-    public override async Task<GetRestoreResponse> GetRestore(GetRestoreRequest request, ServerCallContext context) =>
-        new() { Revision = await store.GetRestoreRevisionAsync(context.CancellationToken).ConfigureAwait(false) ?? 0 };
+    public override async Task<GetRestoreResponse> GetRestore(GetRestoreRequest request, ServerCallContext context)
+    {
+        HistoryId history = await store.HistoryIdReader.ReadAsync(context.CancellationToken).ConfigureAwait(false);
+        return new GetRestoreResponse { Revision = history.Restore.Revision, ClusterIdentity = history.Cluster };
+    }
 
     public override Task<SessionResult> Write(SessionWrite request, ServerCallContext context) =>
         RunWriteAsync(request, context, context.Deadline, context.CancellationToken);

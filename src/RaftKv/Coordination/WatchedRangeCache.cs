@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using RaftKv.Coordination;
 using RaftKv.Watch;
 
 namespace RaftKv;
@@ -93,6 +94,11 @@ internal sealed class WatchedRangeCache<TCopy>(
         }
         throw new UnreachableException();
     }
+
+    /// <summary>Waits for the first copy that meets a condition. If a leader is required, the wait ends when none is reached.</summary>
+    public Task<TCopy> WaitAsync(Func<TCopy, bool> condition, bool requiresLeader, CancellationToken cancellationToken) => requiresLeader
+        ? StoreEnvironment.LeaderLossMonitorOf(store).GuardAsync(token => WaitAsync(condition, token), range, cancellationToken)
+        : WaitAsync(condition, cancellationToken);
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 

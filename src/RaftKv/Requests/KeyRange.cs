@@ -122,6 +122,9 @@ public sealed class KeyRange
     /// <summary>A single key that is not copied. Its bytes must not change while the range is in use.</summary>
     internal static KeyRange SingleWithoutCopy(ReadOnlyMemory<byte> key) => new(key, null, isSingle: true);
 
+    /// <summary>A single key that is cheap to read, and that the range's readers have permission for.</summary>
+    internal KeyRange FirstPossibleKey() => SingleWithoutCopy(Start.IsEmpty ? FirstKey : Start);
+
     /// <summary>Returns the rest of the range after a page that ended with <paramref name="lastKey"/>.</summary>
     internal KeyRange RemainderAfter(ReadOnlyMemory<byte> lastKey)
     {

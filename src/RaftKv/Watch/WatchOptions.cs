@@ -25,6 +25,12 @@ public sealed class WatchOptions
     /// <value>Default false. If true, <see cref="WatchBatch.Revision"/> keeps up with the store's revision.</value>
     public bool ReportsProgress { get; init; }
 
+    /// <summary>
+    /// Whether the watch ends with <see cref="RaftKvError.NoLeader"/> when its member or client has reached no leader for the request timeout.
+    /// </summary>
+    /// <value>Default false: a watch that is cut off from the cluster delivers nothing until it is connected again.</value>
+    public bool RequiresLeader { get; init; }
+
     /// <summary>The total size of keys and values at which a batch ends. A batch can be larger, because a revision is never split.</summary>
     /// <value>Bytes, 1 KiB to 64 MiB; default 1 MiB. Bounds the memory of a watch together with the size of a transaction.</value>
     public int BatchBytesMax { get; init; } = 1024 * 1024;
@@ -37,6 +43,7 @@ public sealed class WatchOptions
         ExcludeDeletes = ExcludeDeletes,
         IncludePrevious = IncludePrevious,
         ReportsProgress = ReportsProgress,
+        RequiresLeader = RequiresLeader,
         BatchBytesMax = BatchBytesMax,
     };
 }

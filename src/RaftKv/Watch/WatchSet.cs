@@ -45,6 +45,8 @@ public sealed class WatchSet : IDisposable
         _validator.CheckRange(range);
         WatchOptions watchOptions = options ?? WatchOptions.Default;
         StoreRequestValidator.CheckBatchBytes(watchOptions.BatchBytesMax);
+        if (watchOptions.RequiresLeader)
+            throw new InvalidRequestException(RequestError.Contradiction, "A watch in a set cannot require a leader. Use WatchAsync for it.");
         Watcher watcher = new(range, watchOptions, watchOptions.FromRevision == 0 ? _revisionSignal.Revision + 1 : watchOptions.FromRevision)
         {
             OwnerSet = this,

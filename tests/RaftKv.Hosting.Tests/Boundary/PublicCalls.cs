@@ -40,6 +40,8 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("count", () => store.CountAsync(keys));
         First("enumerate", store.EnumerateAsync(keys));
         First("watch", store.WatchAsync(keys, new WatchOptions { FromRevision = revision }));
+        First("watch with a leader", store.WatchAsync(keys, new WatchOptions { FromRevision = revision, RequiresLeader = true }));
+        First("feed", store.ReadFeedAsync(keys));
         Call("transact", () => store.TransactAsync(Transaction.Always(Operation.Put("k", "2"))));
         Call("update", () => store.UpdateAsync("k", Number, static number => number + 1));
         Call("optimistic", () => store.TransactAsync(static transaction => transaction.GetAsync("k").AsTask()));
@@ -59,6 +61,7 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
     {
         PrefixView<int> view = CallTask("open view", () => store.OpenViewAsync("v/", Number));
         run("wait for view", () => WaitForNextPut(revision => view.WaitAsync(revision)));
+        run("wait for view with a leader", () => WaitForNextPut(revision => view.WaitAsync(revision, requiresLeader: true)));
         First("follow view", view.FollowAsync());
         Call("close view", view.DisposeAsync);
         Mirror mirror = CallTask("open mirror", () => Mirror.OpenAsync(store, KeyRange.Prefix("v/")));

@@ -28,6 +28,9 @@ public sealed class PublicCallsTests
         // These need a running host. BoundaryTests checks their compiled code.
         .. Of("HostedNode`1", "GetMachine", "GetNode", "Propose", "Read"),
 
+        // This needs a request, and only passes on the events of ReadFeedAsync.
+        "WebExtensions.StreamFeedAsync",
+
         // These belong to the server, which runs on the thread pool and never awaits in place.
         .. Of("EtcdApiExtensions", "ListEtcdMembers", "WaitUntilEtcdApiServes"),
     ];

@@ -31,7 +31,7 @@ public sealed class PrefixView<T> : IAsyncDisposable
     /// <summary>The latest values, all from the same revision.</summary>
     /// <remarks>
     /// A view that a host has registered loads in the background. Until it has loaded, this property throws <see cref="RaftKvError.NotOpen"/>. To
-    /// wait for the first values, call <see cref="WaitAsync"/> with revision 0.
+    /// wait for the first values, call <see cref="WaitAsync(long, CancellationToken)"/> with revision 0.
     /// </remarks>
     /// <exception cref="RaftKvException">The watch failed permanently, so the view can no longer be updated.</exception>
     /// <exception cref="ObjectDisposedException">The view or its store was closed.</exception>
@@ -66,7 +66,14 @@ public sealed class PrefixView<T> : IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <inheritdoc cref="Current" path="/exception"/>
     public Task<PrefixSnapshot<T>> WaitAsync(long revision, CancellationToken cancellationToken = default) =>
-        _rangeCache.WaitAsync(snapshot => snapshot.Revision >= revision, cancellationToken);
+        WaitAsync(revision, requiresLeader: false, cancellationToken);
+
+    /// <inheritdoc cref="WaitAsync(long, CancellationToken)"/>
+    /// <param name="revision">The revision.</param>
+    /// <param name="requiresLeader">Whether the wait fails when no leader is reached, as with <see cref="Watch.WatchOptions.RequiresLeader"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public Task<PrefixSnapshot<T>> WaitAsync(long revision, bool requiresLeader, CancellationToken cancellationToken = default) =>
+        _rangeCache.WaitAsync(snapshot => snapshot.Revision >= revision, requiresLeader, cancellationToken);
 
     /// <summary>Stops updating the view.</summary>
     public ValueTask DisposeAsync() => _rangeCache.StopAsync();

@@ -14,6 +14,8 @@ internal interface IRemoteStore
 
     WriteQueues? WriteQueues => null;
 
+    LeaderLossMonitor? LeaderLossMonitor => null;
+
     /// <summary>Whether the server offers only etcd's API. This is known after the first write.</summary>
     bool IsPlainEtcd { get; }
 
@@ -22,4 +24,7 @@ internal interface IRemoteStore
 
     /// <summary>Reads the record of a restore from the server.</summary>
     ValueTask<RestoreRecord> ReadRestoreAsync(CancellationToken cancellationToken);
+
+    /// <summary>Reads what identifies the server's history.</summary>
+    ValueTask<HistoryId> ReadHistoryIdAsync(CancellationToken cancellationToken) => default;
 }

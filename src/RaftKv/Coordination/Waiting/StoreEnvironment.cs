@@ -76,6 +76,20 @@ internal static class StoreEnvironment
             _ => default,
         };
 
+    /// <summary>Reads what identifies the store's history. All stores of an unknown kind have the same ID.</summary>
+    public static ValueTask<HistoryId> ReadHistoryIdAsync(IKeyValueStore store, CancellationToken cancellationToken) =>
+        UnwrapDecorators(store) switch
+        {
+            KeyValueStore member => member.HistoryIdReader.ReadAsync(cancellationToken),
+            IRemoteStore client => client.ReadHistoryIdAsync(cancellationToken),
+            _ => default,
+        };
+
+    /// <summary>The monitor of the member or client. A store of an unknown kind gets a new one, which assumes the default timeout.</summary>
+    public static LeaderLossMonitor LeaderLossMonitorOf(IKeyValueStore store) =>
+        EmbeddedStoreOf(store)?.LeaderLossMonitor ?? (UnwrapDecorators(store) as IRemoteStore)?.LeaderLossMonitor ?? new LeaderLossMonitor(
+            new CallTimeout(TimeProvider.System, new KeyValueStoreOptions().RequestTimeout), (key, options) => store.RangeAsync(key, options));
+
     /// <summary>The store's record of a restore, without a request. It is current once the caller has written to the store.</summary>
     public static RestoreRecord LastKnownRestoreOf(IKeyValueStore store) =>
         EmbeddedStoreOf(store)?.LocalRestoreRecord ?? (UnwrapDecorators(store) as IRemoteStore)?.LastKnownRestore ?? default;
