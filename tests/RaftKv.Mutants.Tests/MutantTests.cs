@@ -26,6 +26,7 @@ public sealed class MutantTests
     [
         ("Job", "jobs", true), ("Expiry", "expiry", true), ("Queue", "queues", false), ("CoordinationMisses", "ranges", false),
         ("CoordinationReadsDropped", "ranges", false), ("Coordination", "locks", false), ("Barrier", "barriers", false),
+        ("Feed", "feeds", false),
         ("Semaphore", "semaphores", false), ("Quota", "quota", false), ("Update", "updates", false), ("Election", "elections", false),
         ("Pattern", "patterns", false), ("Decorator", "decorators", false), ("Flood", "floods", false), ("Drain", "drains", false),
     ];

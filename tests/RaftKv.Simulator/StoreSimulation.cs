@@ -44,6 +44,7 @@ public static class StoreSimulation
         new("queues", QueueWorkload.Draw, static (app, _) => new QueueWorkload(app)),
         new("expiry", ExpiryWorkload.Draw, static (app, _) => new ExpiryWorkload(app)),
         new("locks", LockWorkload.Draw, static (app, _) => new LockWorkload(app)),
+        new("feeds", FeedWorkload.Draw, static (app, settings) => new FeedWorkload(app, settings)),
         new("ranges", RangeWorkload.Draw, static (app, _) => new RangeWorkload(app)),
         new("barriers", BarrierWorkload.Draw, static (app, _) => new BarrierWorkload(app)),
         new("semaphores", SemaphoreWorkload.Draw, static (app, _) => new SemaphoreWorkload(app)),

@@ -159,13 +159,14 @@ internal sealed class BackupWorkload
     }
 
     /// <summary>Throws if the Restore property is violated.</summary>
-    public void VerifyRestoreProperty()
+    /// <param name="checkRestored">Further checks of the restored store.</param>
+    public void VerifyRestoreProperty(Func<KeyValueStore, Task> checkRestored)
     {
         if (!_workload.HasAnyMemberEverDiverged && Environment.Ledger.RevisionErasedBeforeBackup is { } revision)
             throw new SimulationException($"Restore: an erasure compacted revision {revision} before it was backed up.");
         new RestoreChecker(Environment, _random).CheckAll(sampleCount: 4);
         using DisasterRecoveryScenario scenario = new(Environment, _random, _areObjectsIntact);
-        scenario.Run();
+        scenario.Run(checkRestored);
     }
 
     private void ScheduleFaultEnd(string millis, Action endFault)

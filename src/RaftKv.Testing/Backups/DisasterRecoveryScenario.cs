@@ -44,11 +44,12 @@ internal sealed class DisasterRecoveryScenario(SimulatedBackupEnvironment origin
         checker.CheckLatestRestore(mayBeAmbiguous: true);
     }
 
-    public void Run()
+    public void Run(Func<KeyValueStore, Task> checkRestored)
     {
         if (originalEnvironment.Target.HasBackupOfCorruptState || Checker.RestoreOptionsForThisCluster is not { } restoreOptions)
             return;
         Restore(restoreOptions);
+        CurrentCluster.RunUntilComplete(checkRestored(CurrentCluster.Store));
         for (int step = 0; step < StepCount; step++)
         {
             RunStep(random.Next(7));

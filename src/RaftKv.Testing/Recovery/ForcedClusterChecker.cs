@@ -17,7 +17,8 @@ internal static class ForcedClusterChecker
     /// <param name="survivor">The survivor's disk.</param>
     /// <param name="lastOldRevision">The last revision of the old cluster, and so the highest fencing token that it may have issued.</param>
     /// <param name="random">Decides the interruptions and the timing.</param>
-    public static void Verify(SurvivorDisk survivor, long lastOldRevision, SplittableRandom random)
+    /// <param name="checkRestored">Further checks of the forced cluster's store.</param>
+    public static void Verify(SurvivorDisk survivor, long lastOldRevision, SplittableRandom random, Func<KeyValueStore, Task> checkRestored)
     {
         if (survivor.ComputeExpectedState() is not { } expected)
             return;
@@ -30,6 +31,7 @@ internal static class ForcedClusterChecker
             Require(actual.HasSameDataAs(expected), $"member {survivor.Member} does not have the state after entry {expected.Index} of its log");
             Require(actual.Revision > lastOldRevision, $"revision {actual.Revision} follows the old cluster's revision {lastOldRevision}");
             VerifyFencingTokens(forced, lastOldRevision);
+            forced.RunUntilComplete(checkRestored(forced.Store));
             ComparableStoreContents joined = forced.ReadContents(forced.AddMember());
             actual = forced.ReadContents(forced.Survivor);
             Require(

@@ -115,9 +115,15 @@ internal sealed class ForcedSimulatedCluster : IDisposable
         return ComparableStoreContents.Read(view, node.Machine!.Applied.Index.Value);
     }
 
-    public T RunUntilComplete<T>(Task<T> task)
+    public void RunUntilComplete(Task task)
     {
         Cluster.RunUntil(() => task.IsCompleted);
+        task.GetAwaiter().GetResult();
+    }
+
+    public T RunUntilComplete<T>(Task<T> task)
+    {
+        RunUntilComplete((Task)task);
         return task.GetAwaiter().GetResult();
     }
 

@@ -29,4 +29,7 @@ internal interface IApplicationWorkload
 
     /// <summary>Called once after all faults are healed. Completes the outstanding work and checks it, within a deadline of its own.</summary>
     Task FinishAfterFaultsAsync();
+
+    /// <summary>Checks the store of a cluster that was restored or forced from this one, after the run. It only reads.</summary>
+    Task CheckRestoredAsync(KeyValueStore restored);
 }

@@ -218,10 +218,10 @@ internal sealed class KeyValueWorkload : Workload
         Cluster.ActiveCheckers.UnionWith(standardCheckers.Concat(extraCheckers).Where(HasSubjectOf).Select(static checker => checker.GetType()));
         if (violations.Count + historyViolations.Count > 0)
             return [.. violations, .. historyViolations];
-        _backupWorkload?.VerifyRestoreProperty();
+        _backupWorkload?.VerifyRestoreProperty(CheckRestoredAsync);
         long lastRevision = TrustedMembers().Select(static node => MachineOf(node).Store.Revision).Append(_highestSeenRevision).Max();
         SplittableRandom recoveryRandom = Cluster.Random.Fork("forced clusters");
-        _survivors.ForEach(survivor => ForcedClusterChecker.Verify(survivor, lastRevision, recoveryRandom));
+        _survivors.ForEach(survivor => ForcedClusterChecker.Verify(survivor, lastRevision, recoveryRandom, CheckRestoredAsync));
         ulong seed = Cluster.Options.Seed;
         if (Cluster.Nodes[^1].IsWitness && (WitnessStory.Run(seed) ?? WitnessDataStory.Run(seed)) is { } witnessFailure)
             return [witnessFailure];
@@ -351,6 +351,8 @@ internal sealed class KeyValueWorkload : Workload
         ReserveBytes = 0,
         SettledBytesMax = member.Value % 2 == 0 ? 0 : null,
     };
+
+    private Task CheckRestoredAsync(KeyValueStore restored) => Application?.CheckRestoredAsync(restored) ?? Task.CompletedTask;
 
     private void CloseLongLivedReads(NodeId member)
     {

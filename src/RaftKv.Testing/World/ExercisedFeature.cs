@@ -5,6 +5,7 @@ internal enum ExercisedFeature
 {
     Keys,
     Watches,
+    Feeds,
     Leases,
     Client,
     Jobs,

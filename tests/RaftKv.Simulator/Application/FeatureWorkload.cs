@@ -30,5 +30,8 @@ internal abstract class FeatureWorkload
     /// <summary>Lets the cluster's own final checks proceed after a divergence, which skips or interrupts <see cref="FinishAsync"/>.</summary>
     public virtual Task SettleAfterDivergenceAsync() => Task.CompletedTask;
 
+    /// <summary>Reads the store of a cluster that was restored or forced after the run, and throws if a promise is broken.</summary>
+    public virtual Task CheckRestoredAsync(KeyValueStore restored) => Task.CompletedTask;
+
     protected static FormatException UnknownAction(string[] words) => new($"'{string.Join(' ', words)}' is not an action of this workload.");
 }

@@ -118,6 +118,12 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
         _deadline = null;
     }
 
+    public async Task CheckRestoredAsync(KeyValueStore restored)
+    {
+        foreach (FeatureWorkload feature in _features.Values)
+            await feature.CheckRestoredAsync(restored);
+    }
+
     /// <summary>Records that an operation of a feature has taken effect.</summary>
     public void MarkExercised(ExercisedFeature feature)
     {
