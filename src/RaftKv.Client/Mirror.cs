@@ -51,7 +51,7 @@ public sealed class Mirror : IAsyncDisposable
 
     /// <inheritdoc cref="WaitAsync(long, CancellationToken)"/>
     /// <param name="revision">The revision.</param>
-    /// <param name="requiresLeader">Whether the wait fails when no leader is reached, as with <see cref="Watch.WatchOptions.RequiresLeader"/>.</param>
+    /// <param name="requiresLeader">Whether the wait fails without a leader, as with <see cref="Watch.WatchOptions.RequiresLeader"/>.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public Task<MirrorView> WaitAsync(long revision, bool requiresLeader, CancellationToken cancellationToken = default) =>
         _cache.WaitAsync(view => view.Revision >= revision, requiresLeader, cancellationToken);

@@ -91,7 +91,7 @@ public static class HostingExtensions
         if (registration is null || !services.Contains(registration.Store))
         {
             throw new InvalidOperationException(
-                "The application's KeyValueStore has already been replaced. Call UseRaftKvStore once for each store, and do not register it yourself.");
+                "The application's KeyValueStore is already replaced. Call UseRaftKvStore once for each store, and do not register it yourself.");
         }
         // The container disposes of what a factory returns, but not of an instance.
         Replace(registration.Store, ServiceDescriptor.KeyedSingleton(key, store));

@@ -153,8 +153,8 @@ public sealed class FeedTests(Homes homes)
 
     private static CancellationToken Deadline() => new CancellationTokenSource(Until.WaitLimit, TimeProvider.System).Token;
 
-    private static Task<KeyValueStore> OpenAsync(TimeProvider? time = null) =>
-        KeyValueStore.OpenAsync(new() { Storage = new MemoryDirectory(), RequestTimeout = Until.WaitLimit, TimeProvider = time ?? TimeProvider.System });
+    private static Task<KeyValueStore> OpenAsync(TimeProvider? time = null) => KeyValueStore.OpenAsync(
+        new() { Storage = new MemoryDirectory(), RequestTimeout = Until.WaitLimit, TimeProvider = time ?? TimeProvider.System });
 
     private ValueTask<FeedEvent> FirstAsync(IKeyValueStore store, string? cursor) => store.ReadFeedAsync(Keys, cursor).FirstAsync(Deadline());
 

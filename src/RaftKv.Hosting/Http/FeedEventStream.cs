@@ -14,7 +14,7 @@ namespace RaftKv.Hosting.Http;
 internal static class FeedEventStream
 {
     /// <summary>Yields the events, and ends normally whenever the consumer should reconnect.</summary>
-    /// <remarks>An error status would stop a browser's EventSource permanently, and an exception after the first event is logged as a crash.</remarks>
+    /// <remarks>An error status would stop a browser's EventSource permanently, and a later exception would be logged as unhandled.</remarks>
     public static async IAsyncEnumerable<SseItem<T?>> StreamAsync<T>(
         IAsyncEnumerable<FeedEvent> feed, HttpContext http, Func<FeedEvent, T?> toData,
         [EnumeratorCancellation] CancellationToken cancellationToken = default)

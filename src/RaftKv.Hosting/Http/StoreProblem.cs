@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace RaftKv.Hosting.Http;
 
-/// <summary>What an HTTP client is told about a failed call of the store. An exception's message is never used, because it can name keys and hosts.</summary>
+/// <summary>What an HTTP client is told about a failed call. It omits the exception's message, which can name keys and hosts.</summary>
 /// <param name="Status">The HTTP status.</param>
 /// <param name="Detail">What happened, and what the client can do.</param>
 /// <param name="Error">The name of the reason.</param>

@@ -101,5 +101,6 @@ public sealed class ExceptionHandlerTests
         }
     }
 
-    private static RaftKvException Failure(RaftKvError error, WriteOutcome outcome = WriteOutcome.NotApplied) => new(Secret, outcome) { Error = error };
+    private static RaftKvException Failure(RaftKvError error, WriteOutcome outcome = WriteOutcome.NotApplied) =>
+        new(Secret, outcome) { Error = error };
 }

@@ -18,7 +18,8 @@ public sealed class FeedStreamTests
         await using WebReplica member = await WebReplica.StartAsync(
             builder => builder.Services.UseRaftKvStore(store).AddEtcdApi().AddEtcdServer(api), MapFeed);
         await using WebReplica frontEnd = await WebReplica.StartAsync(
-            builder => builder.Services.AddRaftKvClient(options => (options.EndPoints, options.RequestTimeout) = ($"{api}", Until.WaitLimit)), MapFeed);
+            builder => builder.Services.AddRaftKvClient(options => (options.EndPoints, options.RequestTimeout) = ($"{api}", Until.WaitLimit)),
+            MapFeed);
         SseItem<string> reset = await member.ListenAsync("/").FirstAsync();
         await store.PutAsync("k/hidden", "1");
         await store.PutAsync("k/shown", "2");

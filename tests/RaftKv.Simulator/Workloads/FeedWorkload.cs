@@ -124,7 +124,7 @@ internal sealed class FeedWorkload(SimulatedApplication app, string[] settings) 
             }
             else if (next.Kind == FeedEventKind.Progress)
             {
-                app.Require(!due.TryPeek(out Change? missed) || missed.Revision > next.Revision, $"A feed has passed {missed} without delivering it.");
+                app.Require(!due.TryPeek(out Change? missed) || missed.Revision > next.Revision, $"A feed has skipped {missed}.");
             }
             else
             {
