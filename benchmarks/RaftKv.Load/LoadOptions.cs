@@ -131,7 +131,8 @@ internal sealed class LoadOptions(ParseResult parsed)
                 Description = $"For postgres: some of {string.Join(',', Databases.PostgresComparison.RowNames)}. "
                     + $"For engine: some of {string.Join(',', Storage.EngineCosts.RowNames)}. "
                     + $"For costs: some of {string.Join(',', Databases.MemberCosts.RowNames)}. "
-                    + $"For overload: some of {string.Join(',', Overload.Overloads.RowNames)}",
+                    + $"For overload: some of {string.Join(',', Overload.Overloads.RowNames)}. "
+                    + "For breadth: names from its output, or their beginnings with *",
             },
             new Option<bool>("--on-leader") { Description = "For overload: the leader's replica floods, instead of a follower's" },
             new Option<string>("--disk") { Description = "For postgres: only the real disk, or only 5 ms flushes" }
