@@ -51,6 +51,79 @@ public class LimitedRangeTests
     }
 
     [Theory]
+    [InlineData(RangeOrder.None, false)]
+    [InlineData(RangeOrder.Descending, false)]
+    [InlineData(RangeOrder.None, true)]
+    public void Later_pages_at_an_old_revision_read_neither_the_changes_nor_the_rest_again(RangeOrder order, bool isDeleted)
+    {
+        var disk = new SimulatedDisk(new SplittableRandom(1));
+        using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions { CacheBytes = 1 << 20 });
+        Put(store, Enumerable.Range(0, 12_000));
+        long revision = store.Revision;
+        Put(store, Enumerable.Range(2000, 8000));
+        if (isDeleted)
+            Delete(store, 0, 12_000);
+        store.Checkpoint();
+
+        (byte[] start, byte[] end) = (Zero, Zero);
+        for (int number = 0; number < 4; number++)
+        {
+            using MvccReadTransaction view = store.BeginRead();
+            long before = disk.Reads;
+            RangeResult page = view.Range(new RangeQuery { Key = start, RangeEnd = end, Revision = revision, Limit = 10, Order = order });
+            Assert.Equal(12_000 - (10 * number), page.Count);
+            Assert.InRange(disk.Reads - before, 0, number == 0 ? long.MaxValue : 20);
+            (start, end) = order == RangeOrder.None ? ([.. page.Items[^1].Key.Span, 0], end) : (start, page.Items[^1].Key.ToArray());
+        }
+    }
+
+    [Fact]
+    public void Counts_at_old_revisions_stay_exact_in_any_order_while_keys_come_and_go()
+    {
+        var random = new SplittableRandom(3);
+        using MvccStore store = MvccStore.Open(new SimulatedDisk(random.Fork("disk")).Root, new MvccOptions { PageSizeBytes = 1024 });
+        List<(long Revision, byte[][] Keys)> pinned = [];
+        byte[][] bounds = [[], Zero, .. Enumerable.Range(0, 12).Select(static number => Key(50 * number))];
+        for (int step = 0; step < 12; step++)
+        {
+            Put(store, Enumerable.Range(0, 150).Select(_ => random.Next(600)));
+            int first = random.Next(600);
+            Delete(store, first, first + random.Next(200));
+            using MvccReadTransaction view = store.BeginRead();
+            if (step < 3)
+                pinned.Add((view.Revision, [.. view.Range(new RangeQuery { Key = Zero, RangeEnd = Zero }).Items.Select(pair => pair.Key.ToArray())]));
+            for (int query = 0; query < 100; query++)
+            {
+                (long revision, byte[][] keys) = pinned[random.Next(pinned.Count)];
+                (byte[] start, byte[] end) = (bounds[random.Next(bounds.Length)], bounds[random.Range(1, bounds.Length - 1)]);
+                int expected = keys.Count(key => key.SequenceCompareTo(start) >= 0 && (end == Zero || key.SequenceCompareTo(end) < 0));
+                Assert.Equal(expected, view.Range(new RangeQuery { Key = start, RangeEnd = end, Revision = revision, CountOnly = true }).Count);
+            }
+        }
+    }
+
+    [Fact]
+    public void A_count_inside_an_abandoned_batch_does_not_affect_later_counts()
+    {
+        using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, new MvccOptions());
+        RangeQuery count = new() { Key = Zero, RangeEnd = Zero, Revision = 101, CountOnly = true };
+        using (MvccWriteTransaction abandoned = store.BeginWrite())
+        {
+            for (int key = 0; key < 1000; key++)
+            {
+                abandoned.BeginCommand();
+                abandoned.Put(Key(key), []);
+            }
+            Assert.Equal(100, abandoned.Range(count).Count);
+        }
+
+        Put(store, Enumerable.Range(0, 1000).Select(static number => number / 2));
+
+        using MvccReadTransaction view = store.BeginRead();
+        Assert.Equal(50, view.Range(count).Count);
+    }
+
+    [Theory]
     [InlineData(RangeTarget.Key, RangeOrder.None)]
     [InlineData(RangeTarget.Key, RangeOrder.Descending)]
     [InlineData(RangeTarget.Version, RangeOrder.Descending)]
@@ -133,6 +206,15 @@ public class LimitedRangeTests
     private static string Describe(KeyValue pair) =>
         $"{Convert.ToHexString(pair.Key.Span)} {pair.ModRevision} {pair.Version} {Convert.ToHexString(pair.Value.Span)}";
 
+    private static byte[] Key(int number) => Encoding.ASCII.GetBytes($"{number:D6}");
+
+    private static void Delete(MvccStore store, int first, int end)
+    {
+        using MvccWriteTransaction batch = store.BeginWrite();
+        batch.DeleteRange(Key(first), Key(end));
+        batch.Commit(default);
+    }
+
     private static void Put(MvccStore store, IEnumerable<int> keys)
     {
         using MvccWriteTransaction batch = store.BeginWrite();
@@ -140,7 +222,7 @@ public class LimitedRangeTests
         foreach (int key in keys)
         {
             batch.BeginCommand();
-            batch.Put(Encoding.ASCII.GetBytes($"{key:D6}"), [(byte)key, .. new byte[255]]);
+            batch.Put(Key(key), [(byte)key, .. new byte[255]]);
         }
         batch.Commit(default);
     }
