@@ -228,6 +228,54 @@ public sealed class CacheTests
     }
 
     [Fact]
+    public async Task Frequent_reads_of_a_sliding_entry_share_a_renewal()
+    {
+        FakeTimeProvider time = new();
+        await using KeyValueStore store = await TestHost.OpenStoreAsync(time);
+        Interposed observed = new(store);
+        StoreDistributedCache cache = new(observed, "cache/", time);
+        await cache.SetAsync("k", Value, new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromMinutes(20) });
+
+        for (int second = 0; second < 60; second++)
+        {
+            time.Advance(TimeSpan.FromSeconds(1));
+            Assert.Equal(Value, await cache.GetAsync("k"));
+        }
+
+        Assert.InRange(observed.Calls.Count(static call => call == "KeepAlive"), 4, 5);
+    }
+
+    [Theory]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    [InlineData(false, false)]
+    public async Task A_sliding_entry_lives_a_whole_period_after_each_read_on_any_replica(bool hasExactLease, bool sharesClock)
+    {
+        FakeTimeProvider time = new();
+        await using KeyValueStore store = await TestHost.OpenStoreAsync(time);
+        TimeProvider cacheTime = sharesClock ? time : TimeProvider.System;
+        StoreDistributedCache[] replicas = [new(store, "cache/", cacheTime), new(store, "cache/", cacheTime)];
+        TimeSpan period = TimeSpan.FromSeconds(1000);
+        await replicas[0].SetAsync("k", Value, new DistributedCacheEntryOptions { SlidingExpiration = period });
+        if (hasExactLease)
+        {
+            // As release 0.10.0 writes it.
+            PutOptions exact = new() { Lease = (await store.Leases.GrantAsync(period)).Id };
+            await store.PutAsync("cache/k", (await store.GetAsync("cache/k"))!.Value, exact);
+        }
+
+        foreach ((int read, int seconds) in ((int[])[0, 3, 3, 3, 3, 3, 9, 9, 11, 999, 1, 1, 8, 999]).Index())
+        {
+            time.Advance(TimeSpan.FromSeconds(seconds));
+            Assert.Equal(Value, await replicas[read % 3 / 2].GetAsync("k"));
+            Assert.InRange((await store.Leases.GetAsync((await store.GetAsync("cache/k"))!.Lease))!.Remaining, period, 1.011 * period);
+        }
+
+        time.Advance(1.011 * period);
+        await Until.True(async () => await store.GetAsync("cache/k") is null, "the entry is removed");
+    }
+
+    [Fact]
     public async Task Recording_a_use_does_not_bring_a_removed_entry_back()
     {
         await using KeyValueStore store = await TestHost.OpenStoreAsync();

@@ -11,12 +11,13 @@ namespace RaftKv.Hosting.Caching;
 
 /// <summary>
 /// An <see cref="IDistributedCache"/> on the store. An entry expires by the clock of the replica that reads it, and a lease deletes it a little
-/// later. An entry with a sliding expiration has its own lease, which each use renews. Leases do not count down while the cluster is stopped, so the
+/// later. An entry with a sliding expiration has its own lease, which its uses renew. Leases do not count down while the cluster is stopped, so the
 /// entry also records its last use. Once a renewal would outlast the absolute expiration, the entry stops sliding and moves to a shared lease.
 /// </summary>
 internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix, TimeProvider time) : IDistributedCache
 {
     private readonly SharedLeasePool _leasePool = new(store.Leases, time) { TtlRoundingStepDivisor = 16 };
+    private readonly SlidingLeases _slidingLeases = new(store, time);
     private readonly byte[] _prefixBytes = Encoding.UTF8.GetBytes(prefix);
     private bool _hasWarnedOfBlocking;
 
@@ -25,25 +26,11 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
 
     public byte[]? Get(string key) => WarnOfBlocking(GetAsync(key)).ToLibrary().GetAwaiter().GetResult();
 
-    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
-    public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
-    {
-        string storeKey = ToStoreKey(key);
-        if (await store.GetAsync(storeKey, cancellationToken: token).InPlace() is not { } pair
-            || CacheEntry.Decode(pair.Value) is not { } entry || entry.HasExpired(time.GetUtcNow()))
-        {
-            return null;
-        }
-        if (entry.SlidingExpiration > TimeSpan.Zero && await RenewLeaseAsync(pair.Lease, token).InPlace() is null)
-            return null;
-        if (entry.NeedsTouch(time.GetUtcNow()) || entry.SlidesPastExpiration(time.GetUtcNow()))
-            await RecordUseAsync(storeKey, pair, entry, token).InPlace();
-        return entry.Value.ToArray();
-    }
+    public Task<byte[]?> GetAsync(string key, CancellationToken token = default) => UseAsync(key, copiesValue: true, token);
 
     public void Refresh(string key) => WarnOfBlocking(RefreshAsync(key)).ToLibrary().GetAwaiter().GetResult();
 
-    public Task RefreshAsync(string key, CancellationToken token = default) => GetAsync(key, token);
+    public Task RefreshAsync(string key, CancellationToken token = default) => UseAsync(key, copiesValue: false, token);
 
     public void Remove(string key) => WarnOfBlocking(RemoveAsync(key)).ToLibrary().GetAwaiter().GetResult();
 
@@ -77,6 +64,27 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
                 // The lease expired or was revoked after it was chosen. Retry with a new lease.
             }
         }
+    }
+
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
+    private async Task<byte[]?> UseAsync(string key, bool copiesValue, CancellationToken token)
+    {
+        string storeKey = ToStoreKey(key);
+        if (await store.GetAsync(storeKey, cancellationToken: token).InPlace() is not { } pair
+            || CacheEntry.Decode(pair.Value) is not { } entry || entry.HasExpired(time.GetUtcNow()))
+        {
+            return null;
+        }
+        // The wall clock has a say, because the monotonic one stands still while the machine sleeps.
+        if (entry.SlidingExpiration > TimeSpan.Zero
+            && (entry.NeedsTouch(time.GetUtcNow()) || !_slidingLeases.Lasts(pair.Lease, entry.SlidingExpiration))
+            && await _slidingLeases.RenewAsync(pair.Lease, token).InPlace() is null)
+        {
+            return null;
+        }
+        if (entry.NeedsTouch(time.GetUtcNow()) || entry.SlidesPastExpiration(time.GetUtcNow()))
+            await RecordUseAsync(storeKey, pair, entry, token).InPlace();
+        return copiesValue ? entry.Value.ToArray() : null;
     }
 
     private TTask WarnOfBlocking<TTask>(TTask call, [CallerMemberName] string method = "")
@@ -142,23 +150,11 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         // Reuse the entry's lease if possible, because session state is rewritten frequently.
         if (!needsNewLease && await store.GetAsync(storeKey, cancellationToken: token).InPlace() is { } existingPair
             && CacheEntry.Decode(existingPair.Value) is { } oldEntry && oldEntry.SlidingSeconds == entry.SlidingSeconds
-            && await RenewLeaseAsync(existingPair.Lease, token).InPlace() >= entry.SlidingExpiration)
+            && (_slidingLeases.Lasts(existingPair.Lease, entry.SlidingExpiration)
+                || await _slidingLeases.RenewAsync(existingPair.Lease, token).InPlace() >= entry.SlidingExpiration))
         {
             return existingPair.Lease;
         }
-        return (await store.Leases.GrantAsync(entry.SlidingExpiration, cancellationToken: token).InPlace()).Id;
-    }
-
-    // Renews the lease and returns its time to live. Returns null if it has expired, which also deleted the entry.
-    private async ValueTask<TimeSpan?> RenewLeaseAsync(long leaseId, CancellationToken token)
-    {
-        try
-        {
-            return (await store.Leases.KeepAliveAsync(leaseId, token).InPlace()).TimeToLive;
-        }
-        catch (RaftKvException error) when (error.Error == RaftKvError.LeaseNotFound)
-        {
-            return null;
-        }
+        return await _slidingLeases.GrantAsync(entry.SlidingExpiration, token).InPlace();
     }
 }
