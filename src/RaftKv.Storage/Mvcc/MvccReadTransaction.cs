@@ -57,6 +57,9 @@ public sealed class MvccReadTransaction : IDisposable
     /// <inheritdoc cref="VersionReader.GetMetadata"/>
     internal KeyMetadata GetMetadata(ReadOnlySpan<byte> key) => VersionReader.GetMetadata(key);
 
+    /// <inheritdoc cref="VersionReader.TestKeys"/>
+    internal bool? TestKeys(KeyInterval interval, bool readsValues, KeyPredicate test) => VersionReader.TestKeys(interval, readsValues, test);
+
     /// <summary>Copies the newest value of a key without allocating.</summary>
     /// <param name="key">The key.</param>
     /// <param name="destination">Receives the value. Nothing is copied if the value does not fit.</param>
@@ -157,6 +160,10 @@ public sealed class MvccReadTransaction : IDisposable
     /// <param name="blobsMax">The maximum number of blobs to return.</param>
     public IReadOnlyList<NamedBlob> ListBlobs(ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> after, int blobsMax) =>
         NamedBlobReader.List(VersionReader, prefix, after, blobsMax);
+
+    /// <inheritdoc cref="NamedBlobReader.SelectNames"/>
+    internal List<T> SelectBlobNames<T>(ReadOnlySpan<byte> prefix, Func<ReadOnlySpan<byte>, T> convert) =>
+        NamedBlobReader.SelectNames(VersionReader, prefix, convert);
 
     /// <summary>
     /// Reads all versions in revision order: first the keys as of the compacted revision, then all later changes. Passing them to

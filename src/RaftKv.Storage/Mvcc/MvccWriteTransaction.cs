@@ -184,6 +184,13 @@ public sealed class MvccWriteTransaction : IDisposable
         return VersionReader.GetMetadata(key);
     }
 
+    /// <inheritdoc cref="VersionReader.TestKeys"/>
+    internal bool? TestKeys(KeyInterval interval, bool readsValues, KeyPredicate test)
+    {
+        ThrowIfEnded();
+        return VersionReader.TestKeys(interval, readsValues, test);
+    }
+
     /// <summary>Reads a range, this batch included.</summary>
     public RangeResult Range(RangeQuery query)
     {

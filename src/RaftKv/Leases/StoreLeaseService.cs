@@ -142,7 +142,7 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
     public async ValueTask<IReadOnlyList<long>> ListAsync(CancellationToken cancellationToken = default)
     {
         await _reader.ReadBarrierAsync(cancellationToken).InPlace();
-        return _reader.Read(static snapshot => LeaseRecord.ReadAll(snapshot).ConvertAll(static lease => lease.Id));
+        return _reader.Read(static snapshot => snapshot.SelectBlobNames(BlobNames.LeasePrefix.Span, BlobNames.ParseLeaseId));
     }
 
     /// <summary>Fails all requests, because the member stops.</summary>

@@ -22,6 +22,8 @@ internal sealed class WriteBatchStoreView(MvccWriteTransaction transaction, Stor
 
     public KeyMetadata GetMetadata(ReadOnlySpan<byte> key) => transaction.GetMetadata(key);
 
+    public bool? TestKeys(KeyInterval interval, bool readsValues, KeyPredicate test) => transaction.TestKeys(interval, readsValues, test);
+
     public bool HasLease(long id) => leases.Exists(id);
 
     public void Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long leaseId)

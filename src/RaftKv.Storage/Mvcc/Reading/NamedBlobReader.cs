@@ -60,6 +60,30 @@ internal static class NamedBlobReader
         }
     }
 
+    /// <summary>Converts the names with a prefix, in their order, without reading the blobs.</summary>
+    public static List<T> SelectNames<T>(VersionReader versionReader, ReadOnlySpan<byte> prefix, Func<ReadOnlySpan<byte>, T> convert)
+    {
+        List<T> results = [];
+        Span<byte> name = stackalloc byte[MvccStore.BlobNameBytesMax];
+        versionReader.PageReader.Pin();
+        try
+        {
+            TreeCursor cursor = new(versionReader.PageReader, versionReader.Trees[MvccTreeId.Blobs].Root);
+            for (bool hasEntry = cursor.SeekAtLeast(prefix); hasEntry; hasEntry = cursor.MoveNext())
+            {
+                int length = cursor.CopyKey(name);
+                if (!name[..length].StartsWith(prefix))
+                    break;
+                results.Add(convert(name[..length]));
+            }
+            return results;
+        }
+        finally
+        {
+            versionReader.PageReader.Unpin();
+        }
+    }
+
     private static byte[] CopyBlobValue(VersionReader versionReader, ReadOnlySpan<byte> value, bool isOverflow)
     {
         var record = new VersionRecord { Value = value, IsValueOverflow = isOverflow };

@@ -15,6 +15,9 @@ internal interface IStoreView
 
     KeyMetadata GetMetadata(ReadOnlySpan<byte> key);
 
+    /// <inheritdoc cref="VersionReader.TestKeys"/>
+    bool? TestKeys(KeyInterval interval, bool readsValues, KeyPredicate test);
+
     /// <summary>Whether a lease exists.</summary>
     bool HasLease(long id);
 }

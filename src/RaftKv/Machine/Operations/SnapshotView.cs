@@ -22,5 +22,7 @@ internal sealed class SnapshotView(MvccReadTransaction snapshot, KeyCreationOrde
 
     public KeyMetadata GetMetadata(ReadOnlySpan<byte> key) => snapshot.GetMetadata(key);
 
+    public bool? TestKeys(KeyInterval interval, bool readsValues, KeyPredicate test) => snapshot.TestKeys(interval, readsValues, test);
+
     public bool HasLease(long id) => snapshot.GetBlob(BlobNames.ForLease(id)) is not null;
 }

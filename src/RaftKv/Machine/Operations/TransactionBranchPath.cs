@@ -45,29 +45,28 @@ internal sealed class TransactionBranchPath
             EvaluateConditions(innerOperation, view);
     }
 
-    // Reads one value at a time, because a range may not fit in memory.
     private static bool IsSatisfied(Compare compare, IStoreView view)
     {
-        if (compare.Keys.IsSingle)
-            return IsSatisfied(compare, view, compare.Keys.Start, view.GetMetadata(compare.Keys.Start.Span));
-        bool isRangeEmpty = true;
-        foreach (Storage.Mvcc.KeyValue pair in MvccQueryAdapter.EnumeratePairsWithoutValues(view, compare.Keys, revision: 0))
-        {
-            isRangeEmpty = false;
-            if (!IsSatisfied(compare, view, pair.Key, new KeyMetadata(pair.CreateRevision, pair.ModRevision, pair.Version, pair.Lease)))
-                return false;
-        }
-        return !isRangeEmpty || IsSatisfiedIfMissing(compare);
+        if (!compare.Keys.IsSingle)
+            return IsSatisfiedByRange(compare, view);
+        KeyMetadata metadata = view.GetMetadata(compare.Keys.Start.Span);
+        bool readsValue = compare.Target == CompareTarget.Value && metadata.Version != 0;
+        return IsSatisfied(compare, metadata, readsValue ? MvccQueryAdapter.ReadValue(view, compare.Keys.Start).Span : default);
     }
 
-    private static bool IsSatisfied(Compare compare, IStoreView view, ReadOnlyMemory<byte> key, in KeyMetadata metadata) => compare.Target switch
+    // Reads one value at a time, because a range may not fit in memory.
+    private static bool IsSatisfiedByRange(Compare compare, IStoreView view) => view.TestKeys(
+        new KeyInterval(MvccQueryAdapter.EncodeStart(compare.Keys), MvccQueryAdapter.EncodeEnd(compare.Keys)), compare.Target == CompareTarget.Value,
+        (in KeyMetadata metadata, ReadOnlySpan<byte> value) => IsSatisfied(compare, metadata, value)) ?? IsSatisfiedIfMissing(compare);
+
+    private static bool IsSatisfied(Compare compare, in KeyMetadata metadata, ReadOnlySpan<byte> value) => compare.Target switch
     {
         _ when metadata.Version == 0 => IsSatisfiedIfMissing(compare),
         CompareTarget.Version => compare.IsSatisfiedBy(metadata.Version),
         CompareTarget.CreateRevision => compare.IsSatisfiedBy(metadata.CreateRevision),
         CompareTarget.ModRevision => compare.IsSatisfiedBy(metadata.ModRevision),
         CompareTarget.Lease => compare.IsSatisfiedBy(metadata.LeaseId),
-        _ => compare.IsSatisfiedBy(MvccQueryAdapter.ReadValue(view, key).Span),
+        _ => compare.IsSatisfiedBy(value),
     };
 
     private static bool IsSatisfiedIfMissing(Compare compare)
