@@ -51,8 +51,8 @@ internal static class CommandLine
             case null:
                 around.Errors.Write(Usage);
                 return Task.FromResult(2);
-            case { } name when OperatorCommandRunner.HasCommand(name):
-                return OperatorCommandRunner.RunAsync(args, around);
+            case not null when OperatorCommandRunner.TryRun(args, around) is { } run:
+                return run;
             case { } unknownCommand:
                 around.Errors.WriteLine(
                     $"There is no command {unknownCommand}.{(unknownCommand.StartsWith('-') ? " Put options after the command." : "")}");

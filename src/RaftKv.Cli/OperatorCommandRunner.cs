@@ -21,22 +21,24 @@ internal static class OperatorCommandRunner
     private const int UsageExitCode = 2;
     private const int InterruptedExitCode = 130;
 
-    /// <summary>Whether a command with this name exists.</summary>
-    public static bool HasCommand(string name) => CreateSilentRootCommand().Subcommands.Any(command => command.Name == name);
-
     /// <summary>Lists the commands with their descriptions, for the usage text.</summary>
     public static IEnumerable<(string Name, string Text)> ListCommandDescriptions() =>
         CreateSilentRootCommand().Subcommands.Select(command => (command.Name, command.Description ?? ""));
 
-    /// <summary>Runs a command.</summary>
-    /// <returns>The process's exit code.</returns>
-    public static async Task<int> RunAsync(string[] args, Surroundings environment)
+    /// <summary>Runs the command that the first argument names.</summary>
+    /// <returns>The process's exit code, or null if there is no such command.</returns>
+    public static Task<int>? TryRun(string[] args, Surroundings environment)
+    {
+        RootCommand root = CreateRootCommand(new CommandOutputWriter(environment.Output, environment.Errors), environment.Variables);
+        return root.Subcommands.Any(command => command.Name == args[0]) ? RunAsync(root, args, environment) : null;
+    }
+
+    private static async Task<int> RunAsync(RootCommand root, string[] args, Surroundings environment)
     {
         // A key, a value or the name of a queue may begin with @, which the parser would otherwise treat as a response file.
         ParserConfiguration? parserConfiguration = KeyCommands.CommandNames.Contains(args[0]) || args[0] == "queues"
             ? new() { ResponseFileTokenReplacer = null }
             : null;
-        RootCommand root = CreateRootCommand(new CommandOutputWriter(environment.Output, environment.Errors), environment.Variables);
         // The parser's default aliases include /h and /?, which are ordinary keys, values and paths.
         root.Options.Remove(root.Options.OfType<HelpOption>().Single());
         root.Options.Add(new HelpOption("--help", "-h", "-?"));
