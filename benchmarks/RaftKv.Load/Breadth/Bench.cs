@@ -157,14 +157,18 @@ internal sealed class Bench : IAsyncDisposable
         return host;
     }
 
-    /// <summary>A command of the tool, which connects to the member. An offline command does not.</summary>
-    public Call Tool(params string[] arguments) => new(async () =>
+    /// <summary>A command of the tool, whose output is discarded.</summary>
+    public Call Tool(params string[] arguments) => new(() => RunToolAsync(TextWriter.Null, Stop, arguments));
+
+    /// <summary>Runs a command of the tool against the member, until it ends or is interrupted.</summary>
+    public async Task RunToolAsync(TextWriter output, CancellationToken interrupt, params string[] arguments)
     {
         using StringWriter errors = new();
         Hashtable variables = new() { ["RAFTKV_PEERS"] = _address, ["RAFTKV_SECRET"] = Secret };
-        if (await CommandLine.RunAsync("raftkv", arguments, new Surroundings(TextWriter.Null, errors, variables, Stop)) is not 0 and var code)
+        int code = await CommandLine.RunAsync("raftkv", arguments, new Surroundings(output, errors, variables, interrupt));
+        if (code != 0 && !interrupt.IsCancellationRequested)
             throw new InvalidOperationException($"raftkv {string.Join(' ', arguments)} ended with code {code}. {errors}");
-    });
+    }
 
     /// <summary>What one poll of a page of the console asks for.</summary>
     public Call Page(params string[] paths)

@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftKv.Client;
 using static RaftKv.Load.Breadth.Bench;
 using static RaftKv.Load.Breadth.CoordinationRows;
@@ -25,6 +26,23 @@ internal static class OperatorRows
         Tool("list", "N keys with values", 1000, Fill, "list", Prefix, "--values") with { IsLinear = true },
         Tool("list-json", "N keys with values, as JSON", 1000, Fill, "list", Prefix, "--values", "-o", "json") with { IsLinear = true },
         Tool("list-page", "10 of N keys", 1000, Fill, "list", Prefix, "--limit", "10"),
+        new("tool-import", "importing N keys", 1000, [Route.Tool], async b =>
+        {
+            string file = Path.Combine(b.Folder, "keys.json");
+            await b.FillAsync();
+            await using (StreamWriter export = new(file))
+                await b.RunToolAsync(export, b.Stop, "list", Prefix, "--values", "-o", "json");
+            return b.Tool("import", file) with { ResetAsync = () => b.Member.DeleteAsync(Keys).AsTask() };
+        }) { IsLinear = true },
+        new("tool-watch", "watching N changes", 1000, [Route.Tool], async b =>
+        {
+            await b.FillAsync();
+            return new(async () =>
+            {
+                using LineWaiter output = new(Key(b.N - 1));
+                await b.RunToolAsync(output, output.Seen, "watch", Prefix, "--from-revision", "1");
+            });
+        }) { IsLinear = true },
         Tool("status", "with N keys", 1000, Fill, "status"),
         Tool("members", "with N keys", 1000, Fill, "member", "list"),
         Tool("doctor", "with N keys", 1000, Fill, "doctor", "--skip-hashes"),
@@ -77,4 +95,24 @@ internal static class OperatorRows
             await prepare(b);
             return b.Page(paths);
         });
+
+    /// <summary>Discards lines, and cancels a token at the first that contains a text.</summary>
+    private sealed class LineWaiter(string text) : StringWriter(CultureInfo.InvariantCulture)
+    {
+        private readonly CancellationTokenSource _seen = new();
+
+        public CancellationToken Seen => _seen.Token;
+
+        public override void WriteLine(string? value)
+        {
+            if (value?.Contains(text, StringComparison.Ordinal) == true)
+                _ = _seen.CancelAsync();
+        }
+
+        protected override void Dispose(bool disposing)
+        {
+            _seen.Dispose();
+            base.Dispose(disposing);
+        }
+    }
 }
