@@ -67,6 +67,7 @@ public static class WebConsoleExtensions
         new KeyEndpoints(store, guard).Map(consoleRoutes);
         new WatchEndpoint(store, guard, time, lifetime.ApplicationStopping).Map(consoleRoutes);
         new LeaseEndpoint(store, guard).Map(consoleRoutes);
+        new LockEndpoint(store, guard).Map(consoleRoutes);
         new ReplicatedObjectEndpoints(store, guard).Map(consoleRoutes);
         new JobEndpoint(new JobAdministrator(store, time, guard.WorkPrefix.Jobs), guard).Map(consoleRoutes);
         new QueueEndpoints(store, adminHandler, guard).Map(consoleRoutes);

@@ -713,6 +713,11 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Lists a lease's keys in order, from this member's state. The list may be stale unless a read barrier precedes the call.</summary>
     internal IReadOnlyList<ReadOnlyMemory<byte>> ListLocalKeysOfLease(long id) => _reader.Read(snapshot => snapshot.KeysOfLease(id));
 
+    /// <summary>Runs <see cref="WaitQueueScanner"/> on this member's state, which may be stale unless a read barrier precedes the call.</summary>
+    internal List<ScannedWaitQueue> ScanLocalWaitQueues(
+        byte[] afterName, byte[] searchText, int namesMax, Func<ReadOnlyMemory<byte>, bool> isListed) =>
+        _reader.Read(snapshot => WaitQueueScanner.ReadPage(snapshot, afterName, searchText, namesMax, isListed));
+
     private static List<KeyRange> ListObservedKeys(Transaction transaction) => ObservedKeyRanges.Of(Operation.Nested(transaction));
 
     private ValueTask PrepareReadAsync(ReadOptions readOptions, CancellationToken cancellationToken) =>

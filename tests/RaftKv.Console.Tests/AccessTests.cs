@@ -16,7 +16,8 @@ public sealed class AccessTests : IAsyncDisposable
 {
     private const string Customers = "Customers", Staff = "Staff", CallerHeader = "X-Caller";
 
-    private static readonly string[] Paths = ["", "console.js", "api/status", "api/keys", "api/key?key=apple", "api/leases", "api/watch"];
+    private static readonly string[] Paths =
+        ["", "console.js", "api/status", "api/keys", "api/key?key=apple", "api/leases", "api/locks", "api/watch"];
 
     private readonly LineLogger _log = new();
     private readonly HttpClient _browser = new(new SocketsHttpHandler { UseProxy = false });

@@ -33,6 +33,9 @@ internal sealed class Browser(IPlaywright playwright, IBrowser browser) : IAsync
         return page;
     }
 
+    public static Task<double> NarrowestWidthAsync(ILocator elements) =>
+        elements.EvaluateAllAsync<double>("all => Math.min(...all.map(one => one.getBoundingClientRect().width))");
+
     public static async Task SaveAsync(IPage page, string name)
     {
         if (!TakesPictures)

@@ -66,18 +66,13 @@ public sealed class OperatorTests
         await using ConsoleHost host = await ConsoleHost.StartAsync();
         await using LockHandle held = await host.Store.Locks.AcquireAsync("jobs/report", LongLease);
         Task<LockHandle> waiting = host.Store.Locks.AcquireAsync("jobs/report", LongLease).AsTask();
-        JsonArray locations = new();
-        await Until.True(
-            async () =>
-            {
-                JsonNode response = await host.GetAsync("api/leases");
-                locations = response["lines"]!.AsArray().SingleOrDefault()?["places"]!.AsArray() ?? new JsonArray();
-                return locations.Count == 2;
-            },
-            "both stand in the line");
+        await Until.True(async () => await host.Store.CountAsync(KeyRange.Prefix("jobs/report/")) == 2, "both have their keys");
+        await using LockHandle hidden = await host.Store.Locks.AcquireAsync("data-protection/ring", LongLease);
 
-        Assert.Equal([true, false], locations.Select(location => (bool)location!["holds"]!));
-        Assert.Equal(held.FencingToken, (long)locations[0]!["fencingToken"]!);
+        JsonNode listed = Assert.Single((await host.GetAsync("api/locks"))["locks"]!.AsArray())!;
+
+        Assert.Equal((1, 2), ((int)listed["holderCount"]!, (int)listed["contenderCount"]!));
+        Assert.Equal(held.FencingToken, (long)listed["contenders"]![0]!["fencingToken"]!);
         await held.DisposeAsync();
         await (await waiting).DisposeAsync();
     }

@@ -37,7 +37,7 @@ public sealed class SecretsTests : IAsyncDisposable
         await StartAsync(static app => app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = true).AllowAnonymous());
         string master = (await Store.RangeAsync(KeyRange.Prefix("ring/"))).Items[0].KeyText;
 
-        foreach (string path in (string[])["keys", "keys?prefix=cache/", "keys?prefix=ring", "keys?find=-", "keys?after=cache/", "leases"])
+        foreach (string path in (string[])["keys", "keys?prefix=cache/", "keys?prefix=ring", "keys?find=-", "keys?after=cache/", "leases", "locks"])
             AssertHasNoSecret(await _browser.GetStringAsync($"raftkv/api/{path}"));
         Assert.Matches("apple.*cachet.*zebra", await _browser.GetStringAsync("raftkv/api/keys"));
         foreach (string key in (string[])[Session, master, "data-protection/of-another-application"])

@@ -41,7 +41,7 @@ public sealed class StuckWorkBrowserTests
             ["charge", "ledger", "newsletter", "refund", .. Enumerable.Range(2, StuckWork.DeadLetters - 1).Select(n => $"receipt {n}")];
         await Until.True(() => work.Handled.Count >= expected.Length, "all items that were not deleted are handled");
         Assert.Equal(expected.Order(), work.Handled.Order());
-        Assert.Empty((await host.GetAsync("api/leases"))["lines"]!.AsArray());
+        Assert.Empty((await host.GetAsync("api/locks"))["locks"]!.AsArray());
     }
 
     private static async Task InspectAsync(IPage page, ConsoleHost host, bool mayWrite)

@@ -21,7 +21,7 @@ public sealed class UnreachableMemberTests
         await using LockHandle held = await second.Store.Locks.AcquireAsync("jobs/report", new LockOptions { TimeToLive = TimeSpan.FromHours(1) });
         JsonNode? instance = null;
         await Until.True(
-            async () => (instance = (await first.GetAsync("api/leases"))["lines"]!.AsArray().SingleOrDefault()?["places"]![0]!["instance"]) != null,
+            async () => (instance = (await first.GetAsync("api/locks"))["locks"]![0]!["contenders"]![0]!["instance"]) != null,
             "the holder is known");
         await Until.True(() => first.Store.Status.Health is { Absent.Count: 1 }, "member 3 is missed");
 

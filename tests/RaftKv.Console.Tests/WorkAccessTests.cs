@@ -81,6 +81,6 @@ public sealed class WorkAccessTests
         JsonNode paused = (await host.PostAsync("api/queue-pause", new { name = "mails" })).Response;
 
         Assert.Contains("ignores the pause", (string?)paused["notice"], StringComparison.Ordinal);
-        Assert.Equal("survey/takers", (string?)Assert.Single((await host.GetAsync("api/leases"))["lines"]!.AsArray())!["name"]!["text"]);
+        Assert.Equal("survey/takers", (string?)Assert.Single((await host.GetAsync("api/locks"))["locks"]!.AsArray())!["name"]!["text"]);
     }
 }

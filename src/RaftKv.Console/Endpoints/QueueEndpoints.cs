@@ -47,7 +47,7 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueAdminHandle
         string name = await RequireAccessAsync(context, context.Request.Query["name"]).ConfigureAwait(false);
         OperatorRequest request = new(JobAndQueueAdminHandler.ListQueueItemsOperation) { Name = name, State = "dead", Limit = ListedDeadLettersMax };
         QueueItemListing deadLetters = await adminHandler.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
-        QueueSummary queue = await QueueSummary.ReadAsync(store, name, context.RequestAborted).ConfigureAwait(false);
+        QueueSummary queue = await adminHandler.RequireKnownQueueAsync(name, context.RequestAborted).ConfigureAwait(false);
         QueueResponse response = new(queue) { Letters = [.. deadLetters.Items.Select(ToItemDto)] };
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.QueueResponse).ConfigureAwait(false);
     }

@@ -15,12 +15,13 @@ let view = null;
 let status = null;
 
 function show() {
-    const [, name, argument, id] = (location.hash || "#/members").split("/");
+    const [path, query] = (location.hash || "#/members").split("?");
+    const [, name, argument, id] = path.split("/");
     const main = document.getElementById("main");
     view?.end?.();
     main.replaceChildren();
     const chosen = Object.hasOwn(views, name) ? name : "members";
-    view = views[chosen](main, argument ?? "", status, id);
+    view = views[chosen](main, argument ?? "", status, id, new URLSearchParams(query));
     for (const link of document.querySelectorAll("nav a")) {
         if (link.hash === `#/${chosen === "key" ? "keys" : chosen}`)
             link.setAttribute("aria-current", "page");

@@ -24,8 +24,10 @@ export function table(columns, rows = []) {
     return element("table", {}, element("thead", {}, element("tr", {}, ...columns.map(name => element("th", { scope: "col" }, name)))), body);
 }
 
+// A cell gets one child, because narrow screens would put several side by side.
 export function row(columns, cells) {
-    return element("tr", {}, ...cells.map((cell, at) => element("td", { "data-label": columns[at] }, ...[cell ?? []].flat())));
+    const contentOf = cell => !Array.isArray(cell) ? cell : cell.length > 1 ? element("div", {}, ...cell) : cell[0];
+    return element("tr", {}, ...cells.map((cell, at) => element("td", { "data-label": columns[at] }, contentOf(cell))));
 }
 
 // Renders a BytesPreviewDto as text or as hexadecimal.

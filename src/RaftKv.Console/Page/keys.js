@@ -4,12 +4,12 @@ import { carryOut, confirm, read, tell, write } from "./calls.js";
 const columns = ["Key", "Value", "Version", "Revision"];
 const changesMax = 100;
 
-// A binary prefix is passed as prefixId, in base64url.
-export function keysView(main, prefix, status, prefixId) {
+// A binary prefix is passed as prefixId, in base64url. The address holds the whole search, so that Back returns to its results.
+export function keysView(main, prefix, status, prefixId, query) {
     const field = element("input", { type: "text", autocomplete: "off", spellcheck: "false", name: "prefix" });
-    const find = element("input", { type: "search", autocomplete: "off", spellcheck: "false", name: "find" });
+    const find = element("input", { type: "search", autocomplete: "off", spellcheck: "false", name: "find", value: query.get("find") });
     field.value = prefix ? decodeURIComponent(prefix) : "";
-    const folds = element("input", { type: "checkbox", checked: true, onchange: restart });
+    const folds = element("input", { type: "checkbox", checked: !query.has("flat"), onchange: restart });
     const path = element("nav", { class: "path", "aria-label": "Folders" });
     const found = table(columns);
     const more = button("More", () => load(next));
@@ -31,7 +31,8 @@ export function keysView(main, prefix, status, prefixId) {
 
     function restart() {
         prefixId = field.value === "" ? prefixId : undefined;
-        history.replaceState(null, "", `#/keys/${encodeURIComponent(field.value)}${prefixId ? `/${prefixId}` : ""}`);
+        const search = [find.value && `find=${encodeURIComponent(find.value)}`, !folds.checked && "flat"].filter(Boolean).join("&");
+        history.replaceState(null, "", `#/keys/${encodeURIComponent(field.value)}${prefixId ? `/${prefixId}` : ""}${search && `?${search}`}`);
         if (stream)
             follow(true);
         found.tBodies[0].replaceChildren();
@@ -45,8 +46,8 @@ export function keysView(main, prefix, status, prefixId) {
         summary.textContent = searched === 0 ? "Reading…" : `Searching… ${count(searched)} keys had no match.`;
         try {
             const isFolded = folds.checked && find.value === "";
-            const query = { prefix: field.value, prefixId, find: find.value, afterId: after };
-            const page = await read(isFolded ? "folder" : "keys", query, current.signal);
+            const parameters = { prefix: field.value, prefixId, find: find.value, afterId: after };
+            const page = await read(isFolded ? "folder" : "keys", parameters, current.signal);
             path.replaceChildren(...pathOf(field.value));
             found.tBodies[0].append(...rowsOf(page, isFolded ? field.value : ""));
             next = page.next ?? null;
@@ -70,7 +71,7 @@ export function keysView(main, prefix, status, prefixId) {
         watch.setAttribute("aria-pressed", String(on));
         if (!on)
             return;
-        const list = element("ul", { class: "events", "aria-live": "polite" });
+        const list = element("ul", { class: "events changes", "aria-live": "polite" });
         const state = element("p", { class: "quiet" }, "Waiting for changes…");
         live.replaceChildren(live.firstChild, state, list);
         stream = new EventSource(prefixId ? `api/watch?prefixId=${prefixId}` : `api/watch?prefix=${encodeURIComponent(field.value)}`);

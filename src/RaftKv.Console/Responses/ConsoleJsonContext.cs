@@ -11,6 +11,7 @@ namespace RaftKv.WebConsole.Responses;
 [JsonSerializable(typeof(HistoryResponse))]
 [JsonSerializable(typeof(ChangesResponse))]
 [JsonSerializable(typeof(LeasesResponse))]
+[JsonSerializable(typeof(LocksResponse))]
 [JsonSerializable(typeof(ObjectsResponse))]
 [JsonSerializable(typeof(QueueResponse))]
 [JsonSerializable(typeof(QueueItemsResponse))]

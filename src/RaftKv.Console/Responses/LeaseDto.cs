@@ -23,22 +23,10 @@ internal sealed class LeaseDto
     public static string FormatId(long leaseId) => leaseId.ToString("x", CultureInfo.InvariantCulture);
 }
 
-/// <summary>The holders and waiters of one lock, election or semaphore.</summary>
-internal sealed class WaitQueueDto
-{
-    public required BytesPreviewDto Name { get; init; }
-
-    public required IReadOnlyList<LockContenderDto> Places { get; init; }
-}
-
-/// <summary>A holder or a waiter, with the value that it wrote.</summary>
-internal sealed record LockContenderDto(
-    BytesPreviewDto Key, BytesPreviewDto Value, string Lease, long FencingToken, bool Holds, LeaseOwnerDto? Instance);
-
 /// <summary>A process of the application.</summary>
 internal sealed record LeaseOwnerDto(string Member, string Host, int Process);
 
-/// <summary>The leases, and the locks, elections and semaphores that use them.</summary>
+/// <summary>A page of leases.</summary>
 internal sealed class LeasesResponse
 {
     /// <summary>The total number of leases, including those that are not listed.</summary>
@@ -46,5 +34,6 @@ internal sealed class LeasesResponse
 
     public required IReadOnlyList<LeaseDto> Leases { get; init; }
 
-    public required IReadOnlyList<WaitQueueDto> Lines { get; init; }
+    /// <summary>Continues the listing, and is null on the last page.</summary>
+    public required string? Next { get; init; }
 }

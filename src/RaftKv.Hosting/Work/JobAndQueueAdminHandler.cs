@@ -148,12 +148,13 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     }
 
     // Every name is a valid queue. Without this check, a misspelled name would be paused or look empty, while the real queue keeps running.
-    private async Task RequireKnownQueueAsync(string name, CancellationToken cancellationToken)
+    public async Task<QueueSummary> RequireKnownQueueAsync(string name, CancellationToken cancellationToken)
     {
-        if (await QueueSummary.ReadAsync(store, name, cancellationToken).ConfigureAwait(false)
-                is { Depth: 0, DeadLetters: 0, Consumers: 0, IsPaused: false }
+        QueueSummary queue = await QueueSummary.ReadAsync(store, name, cancellationToken).ConfigureAwait(false);
+        if (queue is { Depth: 0, DeadLetters: 0, Consumers: 0, IsPaused: false }
             && await store.GetAsync(prefix.Queues + name, null, cancellationToken).ConfigureAwait(false) is null)
-            throw InvalidTargetError($"The queue '{name}' is not registered, and has neither items nor consumers. Check its name.");
+            throw InvalidTargetError($"There is no such queue: '{name}' is not registered, and has neither items nor consumers. Check its name.");
+        return queue;
     }
 
     private async Task<WorkChange> ChangeQueueAsync(string operation, string name, CancellationToken cancellationToken)

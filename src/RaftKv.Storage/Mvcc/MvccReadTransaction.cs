@@ -151,6 +151,10 @@ public sealed class MvccReadTransaction : IDisposable
     /// <summary>Counts the keys attached to a lease, up to a limit.</summary>
     internal int CountKeysOfLease(long leaseId, int keysMax) => LeaseIndex.KeysOf(VersionReader, leaseId, keysMax: keysMax).Count;
 
+    /// <inheritdoc cref="LeaseIndex.VisitKeys"/>
+    internal void VisitLeasedKeys(ulong firstLeaseId, ulong lastLeaseId, Action<long, ReadOnlySpan<byte>> visit) =>
+        LeaseIndex.VisitKeys(VersionReader, firstLeaseId, lastLeaseId, visit);
+
     /// <summary>A named blob stored with the batches, or null.</summary>
     public byte[]? GetBlob(ReadOnlySpan<byte> name) => NamedBlobReader.Get(VersionReader, name);
 

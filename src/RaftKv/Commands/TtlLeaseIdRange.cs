@@ -9,6 +9,9 @@ internal static class TtlLeaseIdRange
     /// <summary>The start of the range: "TTL" in ASCII, followed by zeros. It is never generated.</summary>
     public const long FirstId = 0x54544CL << (8 * (sizeof(long) - SharedIdPrefixBytes));
 
+    /// <summary>The last ID of the range.</summary>
+    public const long LastId = FirstId | SuffixMask;
+
     /// <summary>How many leading bytes all IDs of the range share.</summary>
     public const int SharedIdPrefixBytes = 3;
 

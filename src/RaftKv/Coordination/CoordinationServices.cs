@@ -62,12 +62,16 @@ internal sealed class CoordinationServices
         CoordinationServices services = Instances.GetValue(
             IsolatedDecorator.Around(store), static newStore => new CoordinationServices(newStore, StoreEnvironment.TimeProviderOf(newStore)));
         if (services._embeddedStore is { GetHeldLeaseIds: null } embeddedStore)
-            embeddedStore.GetHeldLeaseIds = CreateHeldLeaseLister(embeddedStore);
+            ReportLeasesTo(embeddedStore);
         return services;
     }
 
     // Lists the leases of all of a member's coordinators. There is one for the member itself, and one for each of its decorators.
-    private static Func<int, long[]> CreateHeldLeaseLister(KeyValueStore embeddedStore) => countMax =>
-        [.. Instances.Where(pair => pair.Value._embeddedStore == embeddedStore).SelectMany(
-            pair => pair.Value._leasePool.ListHeldLeaseIds(countMax)).Take(countMax)];
+    private static void ReportLeasesTo(KeyValueStore embeddedStore)
+    {
+        IEnumerable<LeasePool> pools =
+            Instances.Where(pair => pair.Value._embeddedStore == embeddedStore).Select(static pair => pair.Value._leasePool);
+        embeddedStore.Diagnostics.GetLeaseUses = leaseIds => [.. pools.SelectMany(pool => pool.DescribeHeldLeases(leaseIds))];
+        embeddedStore.GetHeldLeaseIds = countMax => [.. pools.SelectMany(pool => pool.ListHeldLeaseIds(countMax)).Take(countMax)];
+    }
 }

@@ -13,11 +13,19 @@ internal sealed record DiagnosticsDatagram(long RequestId, long HashRevision, Me
     private const byte DatagramKind = 2;
     private const int HeaderBytes = 17;
 
+    // Begins the body of a question about leases. It is no JSON, so release 0.10 drops the datagram.
+    private const byte LeaseIdsMarker = 0;
+
+    /// <summary>In a request, the leases to describe instead of all facts.</summary>
+    public long[]? LeaseIds { get; init; }
+
     public static bool IsDiagnosticsDatagram(ReadOnlySpan<byte> datagram) => datagram is [DatagramKind, ..];
 
     public byte[] Encode()
     {
-        byte[] body = Facts is null ? [] : JsonSerializer.SerializeToUtf8Bytes(Facts, DiagnosticsJsonContext.Default.MemberFacts);
+        byte[] body = Facts is not null ? JsonSerializer.SerializeToUtf8Bytes(Facts, DiagnosticsJsonContext.Default.MemberFacts)
+            : LeaseIds is not null ? EncodeLeaseIds(LeaseIds)
+            : [];
         byte[] bytes = new byte[HeaderBytes + body.Length];
         bytes[0] = DatagramKind;
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), RequestId);
@@ -35,6 +43,8 @@ internal sealed record DiagnosticsDatagram(long RequestId, long HashRevision, Me
             BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]), BinaryPrimitives.ReadInt64LittleEndian(bytes[9..]), null);
         if (bytes.Length == HeaderBytes)
             return request;
+        if (bytes[HeaderBytes] == LeaseIdsMarker)
+            return request with { LeaseIds = DecodeLeaseIds(bytes[(HeaderBytes + 1)..]) };
         try
         {
             MemberFacts? facts = JsonSerializer.Deserialize(bytes[HeaderBytes..], DiagnosticsJsonContext.Default.MemberFacts);
@@ -44,5 +54,22 @@ internal sealed record DiagnosticsDatagram(long RequestId, long HashRevision, Me
         {
             return null;
         }
+    }
+
+    private static byte[] EncodeLeaseIds(long[] leaseIds)
+    {
+        byte[] body = new byte[1 + (leaseIds.Length * sizeof(long))];
+        body[0] = LeaseIdsMarker;
+        for (int i = 0; i < leaseIds.Length; i++)
+            BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(1 + (i * sizeof(long))), leaseIds[i]);
+        return body;
+    }
+
+    private static long[] DecodeLeaseIds(ReadOnlySpan<byte> bytes)
+    {
+        long[] leaseIds = new long[bytes.Length / sizeof(long)];
+        for (int i = 0; i < leaseIds.Length; i++)
+            leaseIds[i] = BinaryPrimitives.ReadInt64LittleEndian(bytes[(i * sizeof(long))..]);
+        return leaseIds;
     }
 }

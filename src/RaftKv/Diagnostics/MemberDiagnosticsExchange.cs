@@ -8,10 +8,8 @@ namespace RaftKv.Diagnostics;
 /// Requests diagnostic data from members, and responds to their requests. It uses datagrams, so it needs no leader and writes nothing.
 /// </summary>
 /// <param name="node">This member.</param>
-/// <param name="collectFacts">
-/// Returns this member's facts, including a hash up to the given revision unless that is 0. It may be slow, and must not throw.
-/// </param>
-internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, MemberFacts> collectFacts)
+/// <param name="collectFacts">Returns the facts that a request asks for. It may be slow, and must not throw.</param>
+internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<DiagnosticsDatagram, MemberFacts> collectFacts)
 {
     // The maximum number of requests served at once. Further requests are dropped, and their senders retry.
     private const int ConcurrentRequestsMax = 8;
@@ -30,11 +28,12 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
     /// <param name="timeout">The timeout.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <param name="shouldKeepWaiting">Receives the members without a response after each timeout. True starts the timeout again.</param>
+    /// <param name="leaseIds">See <see cref="DiagnosticsDatagram.LeaseIds"/>.</param>
     public async Task<List<MemberFacts>> QueryAsync(
         IReadOnlyList<NodeId> members, IReadOnlyList<NodeId> expectedMembers, long hashRevision, TimeSpan timeout,
-        CancellationToken cancellationToken, Func<NodeId[], Task<bool>>? shouldKeepWaiting = null)
+        CancellationToken cancellationToken, Func<NodeId[], Task<bool>>? shouldKeepWaiting = null, long[]? leaseIds = null)
     {
-        DiagnosticsDatagram request = new(node.DrawNumber(), hashRevision, null);
+        DiagnosticsDatagram request = new(node.DrawNumber(), hashRevision, null) { LeaseIds = leaseIds };
         PendingQuery pendingQuery = _pendingQueries[request.RequestId] = new PendingQuery(expectedMembers);
         try
         {
@@ -119,7 +118,7 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
 
     private void Respond(NodeId requester, DiagnosticsDatagram request)
     {
-        DiagnosticsDatagram response = request with { Facts = collectFacts(request.HashRevision) };
+        DiagnosticsDatagram response = request with { Facts = collectFacts(request) };
         lock (_lock)
         {
             _requestsBeingServed.Remove((requester, request.RequestId));

@@ -102,6 +102,9 @@ internal sealed class MemberFacts
     /// <summary>The leases of the locks, elections and semaphores that the member's process holds or waits for.</summary>
     public IReadOnlyList<long> Leases { get; set; } = [];
 
+    /// <summary>In the response to a question about leases, those of them that the member's process uses. Otherwise null.</summary>
+    public IReadOnlyList<LeaseUse>? LeaseUses { get; set; }
+
     /// <summary>The member's replicas of replicated objects, those with a problem first. The list is truncated to fit a datagram.</summary>
     public IReadOnlyList<ObjectFacts> Objects { get; set; } = [];
 

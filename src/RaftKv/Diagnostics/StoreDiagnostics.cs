@@ -21,7 +21,8 @@ internal sealed class StoreDiagnostics
     internal StoreDiagnostics(IRaftNode node, string clusterId, MemberFactsCollector factsCollector)
     {
         (_node, ClusterId, _factsCollector) = (node, clusterId, factsCollector);
-        DiagnosticsExchange = new MemberDiagnosticsExchange(node, factsCollector.CollectAll);
+        DiagnosticsExchange = new MemberDiagnosticsExchange(
+            node, request => request.LeaseIds is { } leaseIds ? DescribeOwnLeases(leaseIds) : factsCollector.CollectAll(request.HashRevision));
     }
 
     /// <inheritdoc cref="KeyValueStoreOptions.ClusterId"/>
@@ -35,6 +36,9 @@ internal sealed class StoreDiagnostics
 
     /// <summary>Returns a server's <c>--name</c>, or an empty string if the member has none.</summary>
     internal Func<NodeId, string> ServerNameOf { get; set; } = static _ => "";
+
+    /// <summary>Returns the uses of those of the given leases that this member's process holds. It must be fast and must not throw.</summary>
+    internal Func<HashSet<long>, LeaseUse[]> GetLeaseUses { get; set; } = static _ => [];
 
     /// <summary>Collects diagnostic data from all members. It works without a leader, and writes nothing.</summary>
     /// <param name="withHashes">Whether each member also hashes its history up to a common revision. This reads the whole store.</param>
@@ -69,11 +73,27 @@ internal sealed class StoreDiagnostics
     internal void AddRefusedSettings(Func<IReadOnlyList<string>> getKeys) => _factsCollector.RefusedSettingSources.Enqueue(getKeys);
 
     /// <summary>Returns the facts of the members that respond in time. Members that the leader reports as absent are not awaited.</summary>
-    internal Task<List<MemberFacts>> QueryAsync(NodeId[] members, CancellationToken cancellationToken)
+    internal Task<List<MemberFacts>> QueryAsync(NodeId[] members, CancellationToken cancellationToken) =>
+        QueryAsync(members, leaseIds: null, cancellationToken);
+
+    /// <summary>Asks all members which of some leases they use. A response to about 500 leases fits a datagram.</summary>
+    internal Task<List<MemberFacts>> QueryLeaseUsesAsync(long[] leaseIds, CancellationToken cancellationToken) => leaseIds.Length == 0
+        ? Task.FromResult<List<MemberFacts>>([])
+        : QueryAsync([.. _node.Members.List().Select(static member => member.NodeId)], leaseIds, cancellationToken);
+
+    private MemberFacts DescribeOwnLeases(long[] leaseIds) => new()
+    {
+        Id = _node.Status.NodeId.Value,
+        Host = Environment.MachineName,
+        Process = Environment.ProcessId,
+        LeaseUses = GetLeaseUses([.. leaseIds]),
+    };
+
+    private Task<List<MemberFacts>> QueryAsync(NodeId[] members, long[]? leaseIds, CancellationToken cancellationToken)
     {
         RaftNodeStatus status = _node.Status;
         NodeId[] expectedMembers = [.. members.Where(member => member == status.NodeId || status.Health?.Absent.Contains(member) != true)];
-        return DiagnosticsExchange.QueryAsync(members, expectedMembers, 0, QueryTimeout, cancellationToken);
+        return DiagnosticsExchange.QueryAsync(members, expectedMembers, 0, QueryTimeout, cancellationToken, leaseIds: leaseIds);
     }
 
     private static string SerializeWithoutKeys(ClusterFacts facts)

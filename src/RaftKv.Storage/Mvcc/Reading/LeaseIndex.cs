@@ -40,4 +40,35 @@ internal static class LeaseIndex
             versionReader.PageReader.Unpin();
         }
     }
+
+    /// <summary>Visits the keys of a range of leases without copying them. The IDs are ordered as unsigned numbers, and both are inclusive.</summary>
+    public static void VisitKeys(VersionReader versionReader, ulong firstLeaseId, ulong lastLeaseId, Action<long, ReadOnlySpan<byte>> visit)
+    {
+        // Seeking again now and then releases the pages that were read.
+        const int EntriesPerPin = 1024;
+        var indexKey = new byte[TreeLimits.KeyBytesMax];
+        int length = EncodeIndexKey(indexKey, unchecked((long)firstLeaseId), default);
+        for (bool hasEntry = true; hasEntry;)
+        {
+            versionReader.PageReader.Pin();
+            try
+            {
+                var cursor = new TreeCursor(versionReader.PageReader, versionReader.Trees[MvccTreeId.Leases].Root);
+                hasEntry = cursor.SeekAtLeast(indexKey.AsSpan(0, length));
+                for (int visited = 0; hasEntry; visited++, hasEntry = cursor.MoveNext())
+                {
+                    length = cursor.CopyKey(indexKey);
+                    if (BinaryPrimitives.ReadUInt64BigEndian(indexKey) > lastLeaseId)
+                        return;
+                    if (visited == EntriesPerPin)
+                        break;
+                    visit(BinaryPrimitives.ReadInt64BigEndian(indexKey), indexKey.AsSpan(LeaseIdBytes..length));
+                }
+            }
+            finally
+            {
+                versionReader.PageReader.Unpin();
+            }
+        }
+    }
 }

@@ -87,6 +87,7 @@ internal sealed class LocalBarrierParticipants
         try
         {
             HeldLease heldLease = await lease.GetOrGrantAsync(token).InPlace();
+            heldLease.IsOfBarrier = true;
             string key = lease.KeyOf(heldLease, keyIndex);
             Transaction putTransaction = Transaction.Always(Operation.Put(key, "", new PutOptions { Lease = heldLease.Id }));
             long? arrivalRevision = (await _store.TryCommitAsync(putTransaction, token).InPlace())?.Revision

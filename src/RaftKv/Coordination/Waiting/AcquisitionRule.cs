@@ -26,11 +26,21 @@ internal abstract class AcquisitionRule
     /// <summary>The number of slots of a semaphore, or null for other rules.</summary>
     public virtual int? HolderLimit => null;
 
+    /// <summary>The kind of <see cref="LeaseUse"/> that operators see.</summary>
+    public string Kind => HolderLimit is not null ? LeaseUse.SemaphoreKind : this == Unlimited ? LeaseUse.ServiceKind : LeaseUse.LockKind;
+
     /// <summary>How many older keys usually suffice for <see cref="CanDecideFromPredecessors"/>.</summary>
     public virtual int PredecessorPageSize => 1;
 
     /// <summary>A limited number of holders, in arrival order.</summary>
     public static AcquisitionRule WithHolderLimit(int holdersMax) => new LimitedHoldersRule(holdersMax);
+
+    /// <summary>Whether a lock's contender is a shared one.</summary>
+    public static bool HasSharedLockValue(KeyValue pair) => pair.Value.Span.SequenceEqual(SharedLockMarker);
+
+    /// <summary>Whether a key under a name of the given length can only be that of a shared lock, and not that of a candidate or service.</summary>
+    public static bool IsSharedLockKey(KeyValue pair, int nameBytes) =>
+        HasSharedLockValue(pair) && pair.Key.Span[(nameBytes + 1)..].StartsWith(KeyRange.ToUtf8(Shared.LeaseIdPrefix));
 
     /// <summary>Whether a new caller may proceed without reading the wait queue, given its length including that caller.</summary>
     public abstract bool AdmitsImmediately(long queueLength);
@@ -85,7 +95,7 @@ internal abstract class AcquisitionRule
         public override AwaitedKeyChange? FindChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
             UntilDeleted(predecessors.FirstOrDefault(IsExclusive));
 
-        private static bool IsExclusive(KeyValue pair) => !pair.Value.Span.SequenceEqual(SharedLockMarker);
+        private static bool IsExclusive(KeyValue pair) => !HasSharedLockValue(pair);
     }
 
     private sealed class UnlimitedHoldersRule : AcquisitionRule

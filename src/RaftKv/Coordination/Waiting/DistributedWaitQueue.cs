@@ -105,7 +105,7 @@ internal sealed class DistributedWaitQueue(
         {
             if (await store.TryCommitAsync(enterTransaction, token).InPlace() is not { Succeeded: true } result)
                 return (WaitResult.Lost, null);
-            WaitQueueEntry entry = new(leasePool, lease, key, result.Revision, localWaiters);
+            WaitQueueEntry entry = new(leasePool, lease, key, result.Revision, localWaiters) { Rule = request.Rule };
             long queueLength = ((RangeResult)result.Results[1]).Count;
             request.Permit.MarkKeyWritten(entry.CreateRevision, freeSlots: request.Rule.HolderLimit - queueLength ?? 0);
             return request.Rule.AdmitsImmediately(queueLength)

@@ -21,6 +21,9 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
 
     public TimeSpan TimeToLive => timeToLive;
 
+    /// <summary>Whether the lease's keys are participants of a barrier.</summary>
+    public bool IsOfBarrier { get; set; }
+
     /// <summary>When the last successful grant or keep-alive was sent. The leader counts the time to live from a later moment.</summary>
     public long RenewalSentAt => Volatile.Read(ref _renewalSentAt);
 
@@ -48,6 +51,10 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
         : TimeSinceRenewal >= timeToLive / 4;
 
     private TimeSpan TimeSinceRenewal => timeProvider.GetElapsedTime(RenewalSentAt);
+
+    public LeaseUse DescribeUse() => Hold is { Rule: { } rule } hold
+        ? new LeaseUse(id, rule.Kind, rule.HolderLimit ?? 0, hold.CreateRevision)
+        : new LeaseUse(id, IsOfBarrier ? LeaseUse.BarrierKind : null);
 
     public void BeginRenewal(long dueAt) => (_renewalsInFlight ??= []).Add(dueAt);
 

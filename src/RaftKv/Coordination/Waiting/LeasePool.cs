@@ -57,6 +57,13 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
             return [.. _heldLeases.Take(countMax).Select(static lease => lease.Id)];
     }
 
+    /// <summary>Describes those of the given leases that this pool renews.</summary>
+    public LeaseUse[] DescribeHeldLeases(HashSet<long> leaseIds)
+    {
+        lock (_lock)
+            return [.. _heldLeases.Where(lease => leaseIds.Contains(lease.Id)).Select(static lease => lease.DescribeUse())];
+    }
+
     /// <summary>Stops renewing a lease, and notifies its holder.</summary>
     public void StopRenewingAndNotify(HeldLease lease, HoldEndReason reason)
     {

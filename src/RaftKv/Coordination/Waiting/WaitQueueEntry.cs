@@ -43,6 +43,9 @@ internal sealed class WaitQueueEntry
     /// <summary>The key's create revision, which determines its position in the queue.</summary>
     public long CreateRevision { get; }
 
+    /// <summary>The rule by which the key waits and holds, or null for the claim of a queue's item.</summary>
+    public AcquisitionRule? Rule { get; init; }
+
     /// <summary>Whether the hold can be relied on now.</summary>
     public bool IsHeld => Lease.EndReason is null && Lease.IsSurelyUnexpired;
 

@@ -1,0 +1,91 @@
+using System.Buffers.Text;
+using System.Text;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using RaftKv.Coordination;
+using RaftKv.Diagnostics;
+using RaftKv.WebConsole.Responses;
+
+namespace RaftKv.WebConsole.Endpoints;
+
+/// <summary>Lists a page of locks, elections, semaphores, barriers and services, with their holders and waiters.</summary>
+/// <remarks>The keys give the order, all at one revision. What that order means depends on the kind, which the contenders' members report.</remarks>
+internal sealed class LockEndpoint(KeyValueStore store, ConsoleRequestGuard guard)
+{
+    private const int LocksPerPage = 25;
+    private const int ListedContendersMax = 20;
+    private const int ValuePreviewBytes = 160;
+    private const string LegacyConsumersSuffix = "/takers";
+
+    private static readonly ReadOptions LocalReadOptions = new() { Serializable = true };
+
+    public void Map(RouteGroupBuilder console) => console.MapGet("api/locks", guard.WrapReadHandler(ListAsync));
+
+    private async Task ListAsync(HttpContext context)
+    {
+        ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        (byte[] afterName, byte[] searchText) =
+            (KeyEndpoints.ReadQueryBytes(context.Request, "after"), KeyEndpoints.ReadQueryBytes(context.Request, "find"));
+        // A job's replicas have keys like those of a lock. The page for jobs shows them.
+        byte[] jobPrefix = Encoding.UTF8.GetBytes(guard.WorkPrefix.Jobs);
+        // Without the barrier, a member that is cut off would name a former holder.
+        await store.ReadBarrierAsync(context.RequestAborted).ConfigureAwait(false);
+        List<ScannedWaitQueue> found = store.ScanLocalWaitQueues(
+            afterName, searchText, LocksPerPage + 1, key => !key.Span.StartsWith(jobPrefix) && !hiddenKeys.Contains(key));
+        List<ScannedWaitQueue> page = [];
+        foreach (ScannedWaitQueue waitQueue in found.Take(LocksPerPage))
+        {
+            if (!await IsOfQueueAsync(Encoding.UTF8.GetString(waitQueue.Name.Span), context.RequestAborted).ConfigureAwait(false))
+                page.Add(waitQueue);
+        }
+        Dictionary<long, (LeaseOwnerDto Owner, LeaseUse Use)> owners = await LeaseOwners.FindAsync(
+            store, page.SelectMany(static waitQueue => waitQueue.Contenders.Take(ListedContendersMax)).Select(static pair => pair.Lease),
+            context.RequestAborted).ConfigureAwait(false);
+        LocksResponse response = new(
+            [.. page.Select(waitQueue => Describe(waitQueue, owners))],
+            found.Count > LocksPerPage ? Base64Url.EncodeToString(found[LocksPerPage - 1].Name.Span) : null);
+        await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.LocksResponse).ConfigureAwait(false);
+    }
+
+    // A queue's idle consumers of release 0.3 have keys like those of a lock. The page for queues shows them.
+    private async Task<bool> IsOfQueueAsync(string name, CancellationToken cancellationToken) =>
+        name.EndsWith(LegacyConsumersSuffix, StringComparison.Ordinal)
+        && await store.GetAsync(guard.WorkPrefix.Queues + name[..^LegacyConsumersSuffix.Length], LocalReadOptions, cancellationToken)
+            .ConfigureAwait(false) is not null;
+
+    private static WaitQueueDto Describe(ScannedWaitQueue waitQueue, Dictionary<long, (LeaseOwnerDto Owner, LeaseUse Use)> owners)
+    {
+        IReadOnlyList<KeyValue> contenders = waitQueue.Contenders;
+        (string? Kind, int Slots) KindOf(KeyValue pair) =>
+            owners.GetValueOrDefault(pair.Lease).Use is { Kind: not null } use && (use.KeyRevision == 0 || use.KeyRevision == pair.CreateRevision)
+                ? (use.Kind, use.Slots)
+                : (AcquisitionRule.IsSharedLockKey(pair, waitQueue.Name.Length) ? LeaseUse.LockKind : null, 0);
+        // One contender is enough to tell the kind. If several disagree, as about the size of a semaphore, nothing is claimed.
+        (string? kind, int slots) = contenders.Select(KindOf).Where(static known => known.Kind is not null).Distinct().ToArray() is [var agreed]
+            ? agreed
+            : default;
+        int? holderCount = kind switch
+        {
+            LeaseUse.LockKind => Math.Max(1, contenders.TakeWhile(AcquisitionRule.HasSharedLockValue).Count()),
+            LeaseUse.SemaphoreKind => Math.Min(slots, contenders.Count),
+            LeaseUse.ServiceKind => contenders.Count,
+            LeaseUse.BarrierKind => 0,
+            _ => null,
+        };
+        return new WaitQueueDto
+        {
+            Name = BytesPreviewDto.OfKey(waitQueue.Name.Span),
+            Kind = holderCount is null ? null : kind,
+            Slots = slots,
+            ContenderCount = contenders.Count,
+            HolderCount = holderCount,
+            Contenders =
+            [
+                .. contenders.Take(ListedContendersMax).Select(pair => new LockContenderDto(
+                    BytesPreviewDto.OfValue(pair.Value.Span, ValuePreviewBytes), LeaseDto.FormatId(pair.Lease), pair.CreateRevision,
+                    owners.GetValueOrDefault(pair.Lease).Owner)),
+            ],
+        };
+    }
+}
