@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace RaftKv.Site;
 
-/// <summary>The search favors short pages, so a guide's section on a subject would rank below every class that mentions it.</summary>
+/// <summary>Completes the index that DocFx/template/public/search-worker.min.js searches. DocFX does not tell headings from text.</summary>
 internal static partial class SearchIndex
 {
     /// <summary>Makes the headings of each written page its keywords, which weigh more than its text.</summary>

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Microsoft.Playwright;
 using static Microsoft.Playwright.Assertions;
 
@@ -42,9 +43,48 @@ public sealed class SiteTests
     }
 
     [Fact]
-    public async Task Every_diagram_is_rendered()
+    public async Task A_search_takes_what_a_visitor_types_as_text_and_has_the_right_page_among_the_first_three()
+    {
+        (string Query, string Page)[] searches =
+        [
+            ("restore a backup", "operating/restoring.html"),
+            ("locks and leaders", "using/coordination.html"),
+            ("\"fencing token\"", "using/coordination.html"),
+            ("store.Locks.AcquireAsync", "using/coordination.html"),
+            ("distributed lock", "using/coordination.html"),
+            ("--enable-console", "/console.html"),
+            ("RaftKv:Peers", "reference/settings.html"),
+            ("LockHandle", "api/RaftKv.Coordination.LockHandle.html"),
+            ("kuberne", "operating/kubernetes.html"),
+            ("how do I upgrade?", "operating/upgrading.html"),
+            ("^ ~ * + - : ( \\", "^$"),
+        ];
+        await using SiteVisit visit = await SiteVisit.StartAsync();
+        await visit.OpenAsync("");
+        await visit.Page.WaitForFunctionAsync("window.docfx?.searchReady");
+        List<string> misses = [];
+
+        foreach ((string query, string expected) in searches)
+        {
+            await visit.Page.Locator("#search-query").FillAsync(query);
+            await Expect(visit.Page.Locator("#search-results .search-list")).ToContainTextAsync(query);
+            string found = await visit.Page.Locator("#search-results .item-title a")
+                .EvaluateAllAsync<string>("links => links.slice(0, 3).map(link => link.pathname).join(' ')");
+            if (!Regex.IsMatch(found, expected))
+                misses.Add($"{query}: {found}");
+        }
+
+        Assert.True(misses.Count == 0, string.Join('\n', misses));
+        Assert.Empty(visit.Problems);
+    }
+
+    [Theory]
+    [InlineData(1400)]
+    [InlineData(390)]
+    public async Task Every_diagram_is_rendered_with_readable_text(int width)
     {
         await using SiteVisit visit = await SiteVisit.StartAsync();
+        await visit.Page.SetViewportSizeAsync(width, 1000);
         int rendered = 0;
         foreach (string file in Directory.EnumerateFiles(Docs, "*.md", SearchOption.AllDirectories))
         {
@@ -56,7 +96,13 @@ public sealed class SiteTests
             ILocator diagrams = visit.Page.Locator("article .mermaid > svg:has(> title)");
             await Expect(diagrams, $"Each diagram of {file} needs valid syntax and an accTitle.").ToHaveCountAsync(count);
             foreach (ILocator diagram in await diagrams.AllAsync())
-                await diagram.ScreenshotAsync(new() { Path = SiteVisit.PathOfScreenshot($"diagram-{++rendered}") });
+            {
+                double textPixels = await diagram.EvaluateAsync<double>(
+                    "svg => parseFloat(getComputedStyle(svg).fontSize) * svg.getBoundingClientRect().width / svg.viewBox.baseVal.width");
+                Assert.True(textPixels >= 11, $"A diagram of {file} has text of {textPixels:0.0} px.");
+                await diagram.Locator("..").ScreenshotAsync(new() { Path = SiteVisit.PathOfScreenshot($"diagram-{++rendered}-{width}") });
+            }
+            Assert.True(await visit.Page.EvaluateAsync<bool>("document.documentElement.scrollWidth <= innerWidth"), $"{file} is too wide.");
         }
 
         Assert.True(rendered >= 6, $"Only {rendered} diagrams were found.");
@@ -71,7 +117,7 @@ public sealed class SiteTests
         Assert.Contains("RaftKv.Raft.RaftCore", pages);
         Assert.Contains("RaftKv.Hosting.RaftKvBuilder", pages);
         Assert.Contains("Orleans.Hosting.RaftKvOrleansExtensions", pages);
-        Assert.Empty(pages.Where(static page => page.StartsWith("RaftKv.Node.Driver", StringComparison.Ordinal)));
+        Assert.DoesNotContain("RaftKv.WriteId", pages);
         Assert.DoesNotContain("ListenSection", File.ReadAllText(Path.Combine(Html, "api", "RaftKv.KeyValueStoreOptions.html")));
     }
 }
