@@ -57,6 +57,19 @@ public sealed class WatchCommandTests
         await watch.PrintsAsync("--from-revision 4");
     }
 
+    [Fact, Long]
+    public async Task A_watch_on_a_member_that_is_cut_off_ends_instead_of_staying_silent()
+    {
+        await using EmbeddedMembers cluster = await new EmbeddedMembers { RequestTimeout = TimeSpan.FromSeconds(5) }.StartAsync(2);
+        await using RunningWatch watch = new(cluster.Variables, "k");
+        await watch.PrintsAsync("Watching from revision 2.");
+
+        await cluster.Stores[1].DisposeAsync();
+
+        await watch.PrintsAsync("--from-revision 2");
+        Assert.Equal(1, await watch.Ended.WaitAsync(Until.WaitLimit));
+    }
+
     [Fact]
     public async Task Watches_leave_connections_for_other_commands()
     {

@@ -19,7 +19,7 @@ internal static class OperatorWatch
         // Such a revision is a typing error or another cluster's, and the watch would be silent about all changes until then.
         if (fromRevision > currentRevision + 1)
             throw new FutureRevisionException(fromRevision, currentRevision);
-        WatchOptions options = new() { FromRevision = fromRevision == 0 ? currentRevision + 1 : fromRevision };
+        WatchOptions options = new() { FromRevision = fromRevision == 0 ? currentRevision + 1 : fromRevision, RequiresLeader = true };
         yield return new WatchBatch { Revision = options.FromRevision - 1, Events = [] };
         await foreach (WatchBatch batch in store.WatchAsync(range, options, cancellationToken).ConfigureAwait(false))
             yield return batch;
