@@ -117,7 +117,7 @@ public sealed class SiteTests
         Assert.Contains("RaftKv.Raft.RaftCore", pages);
         Assert.Contains("RaftKv.Hosting.RaftKvBuilder", pages);
         Assert.Contains("Orleans.Hosting.RaftKvOrleansExtensions", pages);
-        Assert.DoesNotContain("RaftKv.WriteId", pages);
+        Assert.DoesNotContain("RaftKv.Operations.OperatorRequest", pages);
         Assert.DoesNotContain("ListenSection", File.ReadAllText(Path.Combine(Html, "api", "RaftKv.KeyValueStoreOptions.html")));
     }
 }
