@@ -38,6 +38,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     private readonly CancellationTokenSource _clientClosedSource = new();
     private readonly TimeProvider _leaseClock;
     private readonly TimeSpan _requestTimeout;
+    private readonly int _pageBytesMax;
     private readonly ILogger _logger;
     private readonly ClientMetrics _metrics;
     private readonly EndpointBalancer _balancer;
@@ -73,6 +74,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             resolvedOptions.ValidateAndGetAddresses(), resolvedOptions,
             channelFactory ?? ((address, onClosed) => new HttpGrpcChannel(address, resolvedOptions, onClosed)), time, log);
         _requestTimeout = resolvedOptions.RequestTimeout;
+        _pageBytesMax = Math.Min(resolvedOptions.AnswerBytesMax, IGrpcChannel.PageBytesMax);
         _metrics = metrics ?? new ClientMetrics();
         _authenticator = new ClientAuthenticator(resolvedOptions.User, resolvedOptions.Password, resolvedOptions.CertificateFile is not null, time);
         _callRunner = new RetryingCallRunner(_balancer, _authenticator, resolvedOptions.RequestTimeout, time, _metrics, _clientClosedSource.Token);
@@ -147,27 +149,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     }
 
     /// <inheritdoc/>
-    public async ValueTask<RangeResult> RangeAsync(
-        KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
-    {
-        RangeRequest request = EtcdRequestMapper.ToRangeRequest(range, options);
-        if (ReadBatcher.CanBatch(request))
-        {
-            RangeResponse response = await _readBatcher.ReadAsync(request, cancellationToken).ConfigureAwait(false);
-            return EtcdResponseMapper.ToRangeResult(response, response.Header.Revision);
-        }
-        try
-        {
-            RangeResponse rangeResponse = await _callRunner.RunAsync(
-                request.Serializable ? CallRetryKind.LocalRead : CallRetryKind.Read,
-                attempt => attempt.Endpoint.KvClient.RangeAsync(request, attempt.Options).ResponseAsync, cancellationToken).ConfigureAwait(false);
-            return EtcdResponseMapper.ToRangeResult(rangeResponse, rangeResponse.Header.Revision);
-        }
-        catch (RpcException rejection)
-        {
-            throw await CreateRevisionErrorAsync(rejection, range, request.Revision, cancellationToken).ConfigureAwait(false);
-        }
-    }
+    public ValueTask<RangeResult> RangeAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default) =>
+        ReadRangeAsync(range, options, isPage: false, cancellationToken);
 
     /// <inheritdoc/>
     public async IAsyncEnumerable<KeyValue> EnumerateAsync(
@@ -177,11 +160,12 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         ClientRequestValidator.CheckPagingOptions(resolvedOptions);
         long remainingCount = resolvedOptions.Limit == 0 ? long.MaxValue : resolvedOptions.Limit;
         long revision = resolvedOptions.Revision;
+        PageSizer pageSizer = new(resolvedOptions.PageSize, _pageBytesMax);
         for (KeyRange? remainingRange = range; remainingRange is not null && remainingCount > 0;)
         {
             RangeOptions pageOptions = new()
             {
-                Limit = (int)Math.Min(remainingCount, resolvedOptions.PageSize),
+                Limit = (int)Math.Min(remainingCount, pageSizer.Keys),
                 Revision = revision,
                 Serializable = resolvedOptions.Serializable,
                 KeysOnly = resolvedOptions.KeysOnly,
@@ -190,12 +174,23 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
                 CreateRevisionMin = resolvedOptions.CreateRevisionMin,
                 CreateRevisionMax = resolvedOptions.CreateRevisionMax,
             };
-            RangeResult rangeResult = await RangeAsync(remainingRange, pageOptions, cancellationToken).ConfigureAwait(false);
+            RangeResult rangeResult;
+            try
+            {
+                rangeResult =
+                    await ReadRangeAsync(remainingRange, pageOptions, isPage: pageOptions.Limit > 1, cancellationToken).ConfigureAwait(false);
+            }
+            catch (RaftKvException failure) when (failure.Error == RaftKvError.AnswerTooLarge && pageOptions.Limit > 1)
+            {
+                pageSizer.RecordTooLarge(pageOptions.Limit);
+                continue;
+            }
+            pageSizer.RecordPage(rangeResult.Items);
             revision = revision <= 0 ? rangeResult.Revision : revision;
             remainingCount -= rangeResult.Items.Count;
             foreach (KeyValue pair in rangeResult.Items)
                 yield return pair;
-            remainingRange = rangeResult.More ? RangeAfter(remainingRange, rangeResult.Items[^1].Key) : null;
+            remainingRange = rangeResult.More ? remainingRange.RemainderAfter(rangeResult.Items[^1].Key) : null;
             cancellationToken.ThrowIfCancellationRequested();
         }
     }
@@ -324,12 +319,6 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         _metrics.Dispose();
     }
 
-    private static KeyRange RangeAfter(KeyRange range, ReadOnlyMemory<byte> lastKey)
-    {
-        byte[] nextKey = [.. lastKey.Span, 0];
-        return range.End is { } end ? KeyRange.Between(nextKey, end) : KeyRange.From(nextKey);
-    }
-
     private static IEnumerable<RangeOperation> ReadsAtExplicitRevision(Transaction transaction) =>
         transaction.Success.Concat(transaction.Failure).SelectMany(operation => operation switch
         {
@@ -337,6 +326,28 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             TransactionOperation nested => ReadsAtExplicitRevision(nested.Transaction),
             _ => [],
         });
+
+    private async ValueTask<RangeResult> ReadRangeAsync(KeyRange range, RangeOptions? options, bool isPage, CancellationToken cancellationToken)
+    {
+        RangeRequest request = EtcdRequestMapper.ToRangeRequest(range, options);
+        if (ReadBatcher.CanBatch(request))
+        {
+            RangeResponse response = await _readBatcher.ReadAsync(request, cancellationToken).ConfigureAwait(false);
+            return EtcdResponseMapper.ToRangeResult(response, response.Header.Revision);
+        }
+        try
+        {
+            RangeResponse rangeResponse = await _callRunner.RunAsync(
+                request.Serializable ? CallRetryKind.LocalRead : CallRetryKind.Read,
+                attempt => (isPage ? attempt.Endpoint.PageClient : attempt.Endpoint.KvClient).RangeAsync(request, attempt.Options).ResponseAsync,
+                cancellationToken).ConfigureAwait(false);
+            return EtcdResponseMapper.ToRangeResult(rangeResponse, rangeResponse.Header.Revision);
+        }
+        catch (RpcException rejection)
+        {
+            throw await CreateRevisionErrorAsync(rejection, range, request.Revision, cancellationToken).ConfigureAwait(false);
+        }
+    }
 
     private async ValueTask<SessionResult> DeclarePrefixAndPutAsync(PutRequest request, PutOptions? options, CancellationToken cancellationToken)
     {

@@ -44,6 +44,7 @@ internal sealed class EndpointConnection : IDisposable
         LeaseRenewalClient = new Lease.LeaseClient(_leaseRenewalChannel.Invoker);
         CallInvoker invoker = _channel.Invoker;
         KvClient = new KV.KVClient(invoker);
+        PageClient = new KV.KVClient(_channel.PageInvoker);
         WritesClient = new Writes.WritesClient(invoker);
         LeaseClient = new Lease.LeaseClient(invoker);
         WatchClient = new Etcd.Wire.Watch.WatchClient(invoker);
@@ -57,6 +58,9 @@ internal sealed class EndpointConnection : IDisposable
     public string Address { get; }
 
     public KV.KVClient KvClient { get; }
+
+    /// <inheritdoc cref="IGrpcChannel.PageInvoker"/>
+    public KV.KVClient PageClient { get; }
 
     public Writes.WritesClient WritesClient { get; }
 

@@ -10,6 +10,7 @@ namespace RaftKv.Client.Connections;
 internal sealed class HttpGrpcChannel : IGrpcChannel
 {
     private readonly GrpcChannel _channel;
+    private readonly GrpcChannel _pageChannel;
     private readonly HttpClient _http;
     private readonly ReconnectingHttpHandler _handler;
     private readonly ClientTlsHandshaker? _tlsHandshaker;
@@ -39,17 +40,24 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
             _http.DefaultRequestHeaders.Add(Audit.AuditEntry.CliOsAccountHeaderName, Uri.EscapeDataString(account));
         if (options.CommandNameForAudit is { } command)
             _http.DefaultRequestHeaders.Add(Audit.AuditEntry.CliCommandHeaderName, command);
-        _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
+        _channel = OpenChannel(options.AnswerBytesMax);
+        Invoker = _channel.CreateCallInvoker();
+        // gRPC limits the size of responses only for a whole channel. Both channels use the same connection.
+        _pageChannel = OpenChannel(Math.Min(options.AnswerBytesMax, IGrpcChannel.PageBytesMax));
+        PageInvoker = _pageChannel.CreateCallInvoker();
+
+        GrpcChannel OpenChannel(int responseBytesMax) => GrpcChannel.ForAddress(address, new GrpcChannelOptions
         {
             // Pass an HttpClient. With a handler, the channel would manage connections itself, and back off for up to two minutes after a failure.
             HttpClient = _http,
-            MaxReceiveMessageSize = options.AnswerBytesMax,
+            MaxReceiveMessageSize = responseBytesMax,
             MaxSendMessageSize = null,
         });
-        Invoker = _channel.CreateCallInvoker();
     }
 
     public CallInvoker Invoker { get; }
+
+    public CallInvoker PageInvoker { get; }
 
     public bool HasReportedAuth { get; private set; }
 
@@ -72,6 +80,7 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
     public void Dispose()
     {
         _channel.Dispose();
+        _pageChannel.Dispose();
         _http.Dispose();
         _handler.Dispose();
     }

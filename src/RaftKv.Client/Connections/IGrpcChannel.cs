@@ -13,7 +13,13 @@ internal interface IGrpcChannel : IDisposable
     /// <summary>A member adds this header to its response to a probe while authentication is on.</summary>
     const string AuthHeaderName = "raftkv-auth";
 
+    /// <summary>The largest response for a page of an enumeration, unless the page has only one key.</summary>
+    const int PageBytesMax = 16 * 1024 * 1024;
+
     CallInvoker Invoker { get; }
+
+    /// <summary>Like <see cref="Invoker"/>, but it refuses a response above <see cref="PageBytesMax"/> before it has received it.</summary>
+    CallInvoker PageInvoker => Invoker;
 
     /// <summary>Whether the response to the last probe had <see cref="AuthHeaderName"/>.</summary>
     bool HasReportedAuth => false;

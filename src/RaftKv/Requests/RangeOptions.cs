@@ -57,6 +57,6 @@ public sealed class RangeOptions : ReadOptions
     /// <summary>
     /// The number of keys that <see cref="KeyValueStore.EnumerateAsync(KeyRange, RangeOptions?, CancellationToken)"/> fetches at a time.
     /// </summary>
-    /// <value>Default 1,000; 1 to 100,000. A page also ends when it reaches 1 MiB. Smaller pages need more lookups.</value>
+    /// <value>Default 1,000; 1 to 100,000. Large values make pages shorter: about 1 MiB, or at most 16 MiB through a client.</value>
     public int PageSize { get; init; } = 1000;
 }
