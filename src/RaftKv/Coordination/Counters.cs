@@ -31,27 +31,22 @@ public sealed class Counters
     /// <exception cref="OverflowException">The result would overflow. Nothing was added.</exception>
     /// <exception cref="FormatException">The key holds a value that is not a number. The value is unchanged.</exception>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the amount was added.</exception>
-    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
-    public async ValueTask<long> AddAsync(string name, long amount = 1, CancellationToken cancellationToken = default)
-    {
-        ArgumentException.ThrowIfNullOrEmpty(name);
-        cancellationToken.ThrowIfCancellationRequested();
-        (string, object) counter = (name, StoreEnvironment.SharingScopeOf(_store));
-        AdditionBatch batch;
-        int index;
-        bool shouldStartWriteLoop;
-        lock (_lock)
-        {
-            shouldStartWriteLoop = !_pendingBatches.TryGetValue(counter, out AdditionBatch? pendingBatch);
-            _pendingBatches[counter] = batch = pendingBatch ?? new AdditionBatch();
-            index = batch.Amounts.Count;
-            batch.Amounts.Add(amount);
-        }
-        if (shouldStartWriteLoop)
-            _ = WritePendingBatchesAsync(counter);
-        return (await batch.Completion.Task.OrCanceled(cancellationToken).InPlace())[index]
-            ?? throw new OverflowException($"Adding {amount} to the counter '{name}' would overflow it. Nothing was added.");
-    }
+    public ValueTask<long> AddAsync(string name, long amount = 1, CancellationToken cancellationToken = default) =>
+        AddToBatchAsync(name, amount, timeToLive: null, cancellationToken);
+
+    /// <summary>Atomically adds to a counter. If this addition creates the counter, it starts at 0 and gets a time to live.</summary>
+    /// <inheritdoc cref="AddAsync(string, long, CancellationToken)"/>
+    /// <param name="name">The counter's name, which is its key.</param>
+    /// <param name="amount">The amount to add. It may be negative.</param>
+    /// <param name="timeToLive">
+    /// How long a new counter exists at least. It can expire a few seconds late, so put a time window into the name instead of timing it by the
+    /// expiry. An existing counter keeps its expiry, or stays permanent.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait. The amount may still be added.</param>
+    /// <exception cref="InvalidRequestException">The time to live is not positive, or too long.</exception>
+    [OverloadResolutionPriority(-1)]
+    public ValueTask<long> AddAsync(string name, long amount, TimeSpan timeToLive, CancellationToken cancellationToken = default) =>
+        AddToBatchAsync(name, amount, timeToLive, cancellationToken);
 
     /// <summary>Reads a counter. Returns 0 if the counter does not exist.</summary>
     /// <exception cref="FormatException">The key holds a value that is not a number.</exception>
@@ -66,6 +61,29 @@ public sealed class Counters
     private static long ParseValue(KeyValue? pair) => pair is null ? 0
         : long.TryParse(pair.ValueText, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long number) ? number
         : throw new FormatException($"The value of the key '{pair.KeyText}' is not a number, so it cannot be a counter.");
+
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
+    private async ValueTask<long> AddToBatchAsync(string name, long amount, TimeSpan? timeToLive, CancellationToken cancellationToken)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        StoreRequestValidator.CheckTimeToLive(timeToLive, leaseId: 0, keepsLease: false);
+        cancellationToken.ThrowIfCancellationRequested();
+        (string, object) counter = (name, StoreEnvironment.SharingScopeOf(_store));
+        AdditionBatch batch;
+        int index;
+        bool shouldStartWriteLoop;
+        lock (_lock)
+        {
+            shouldStartWriteLoop = !_pendingBatches.TryGetValue(counter, out AdditionBatch? pendingBatch);
+            _pendingBatches[counter] = batch = pendingBatch ?? new AdditionBatch(timeToLive);
+            index = batch.Amounts.Count;
+            batch.Amounts.Add(amount);
+        }
+        if (shouldStartWriteLoop)
+            _ = WritePendingBatchesAsync(counter);
+        return (await batch.Completion.Task.OrCanceled(cancellationToken).InPlace())[index]
+            ?? throw new OverflowException($"Adding {amount} to the counter '{name}' would overflow it. Nothing was added.");
+    }
 
     // One loop runs per counter, until no additions are pending.
     private async Task WritePendingBatchesAsync((string Name, object SharingScope) counter)
@@ -84,7 +102,7 @@ public sealed class Counters
             }
             try
             {
-                long?[] values = await CommitBatchAsync(counter.Name, batch.Amounts, counter.SharingScope == _store).InPlace();
+                long?[] values = await CommitBatchAsync(counter.Name, batch, counter.SharingScope == _store).InPlace();
                 InlineCompletionRunner.RunAsLibraryThread(_store, (batch.Completion, values), static done => done.Completion.SetResult(done.values));
             }
             catch (Exception error)
@@ -98,19 +116,20 @@ public sealed class Counters
 
     // Behind a decorator, several loops can write one counter. After a conflict they take turns, because each round would have only one winner.
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
-    private async ValueTask<long?[]> CommitBatchAsync(string name, List<long> amounts, bool isOnlyLoop)
+    private async ValueTask<long?[]> CommitBatchAsync(string name, AdditionBatch batch, bool isOnlyLoop)
     {
-        if (await CommitAdditionsAsync(name, amounts, retriesConflicts: isOnlyLoop).InPlace() is { } values)
+        if (await CommitAdditionsAsync(name, batch, retriesConflicts: isOnlyLoop).InPlace() is { } values)
             return values;
         using IDisposable reservation = await _keyLocks.LockKeysAsync([name], CancellationToken.None).InPlace();
-        return (await CommitAdditionsAsync(name, amounts, retriesConflicts: true).InPlace())!;
+        return (await CommitAdditionsAsync(name, batch, retriesConflicts: true).InPlace())!;
     }
 
     // Returns the value after each addition. An addition that would overflow is skipped and gets null, so that it fails no other caller.
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
-    private async ValueTask<long?[]?> CommitAdditionsAsync(string name, List<long> amounts, bool retriesConflicts)
+    private async ValueTask<long?[]?> CommitAdditionsAsync(string name, AdditionBatch batch, bool retriesConflicts)
     {
         KeyRange key = KeyRange.Single(name);
+        List<long> amounts = batch.Amounts;
         await _backoff.YieldToOtherWritersAsync(name, CancellationToken.None).InPlace();
         long startTimestamp = _timeProvider.GetTimestamp();
         KeyValue? currentPair = await _store.GetAsync(key.Start, LocalReadOptions).InPlace();
@@ -124,9 +143,10 @@ public sealed class Counters
                     valuesAfterEachAddition[i] = value = (long)sum;
             }
             byte[] encodedValue = Encoding.UTF8.GetBytes(value.ToString(CultureInfo.InvariantCulture));
+            PutOptions? putOptions = currentPair is null ? new() { TimeToLive = batch.TimeToLive } : PutOptions.KeepingLease(currentPair.Lease);
             Operation[] putOperations = valuesAfterEachAddition.All(static result => result is null)
                 ? []
-                : [Operation.Put(key.Start, encodedValue, PutOptions.KeepingLease(currentPair?.Lease))];
+                : [Operation.Put(key.Start, encodedValue, putOptions)];
             TransactionResult? commitResult = await _store.TryCommitAsync(
                 new Transaction([Compare.ModRevision(key).Equal(currentPair?.ModRevision ?? 0)], putOperations, [Operation.Range(key)])).InPlace();
             _backoff.RecordAttempt(name, currentPair, startTimestamp, writeCount: commitResult is { Succeeded: false } ? 0 : 1);
@@ -139,8 +159,11 @@ public sealed class Counters
         }
     }
 
-    private sealed class AdditionBatch
+    private sealed class AdditionBatch(TimeSpan? timeToLive)
     {
+        /// <summary>The time to live of the first addition, which is the one that creates a missing counter.</summary>
+        public TimeSpan? TimeToLive => timeToLive;
+
         public List<long> Amounts { get; } = [];
 
         /// <summary>The result of each addition. Continuations run inline.</summary>

@@ -22,6 +22,31 @@ public sealed class CounterTests
     });
 
     [Fact]
+    public void A_counter_for_each_second_admits_its_limit_on_three_replicas_and_then_expires() => SimulatedMember.Run(3, null, async member =>
+    {
+        const int Limit = 10;
+        List<Task<(long Second, bool IsAdmitted)>> requests = [];
+        await member.DelayAsync(1_000_000 - member.Cluster.NowMicros % 1_000_000);
+
+        for (int request = 0; request < 30 * 25; request++)
+        {
+            requests.Add(EnterAsync(member.Stores[request % 3]));
+            await member.DelayAsync(40_000);
+        }
+
+        Assert.Equal(
+            Enumerable.Repeat(Limit, 30),
+            (await Task.WhenAll(requests)).Where(static r => r.IsAdmitted).CountBy(static r => r.Second).Select(static second => second.Value));
+        await member.UntilAsync(async () => await member.Store.CountAsync(KeyRange.Prefix("rates/")) == 0, "the counters have expired");
+
+        async Task<(long, bool)> EnterAsync(KeyValueStore store)
+        {
+            long second = member.Cluster.NowMicros / 1_000_000;
+            return (second, await store.Counters.AddAsync($"rates/{second}", 1, TimeSpan.FromSeconds(20)) <= Limit);
+        }
+    });
+
+    [Fact]
     public async Task A_counter_starts_at_zero_and_accepts_negative_amounts()
     {
         await using OneMember member = await OneMember.OpenAsync();
