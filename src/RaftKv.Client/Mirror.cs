@@ -30,7 +30,7 @@ public sealed class Mirror : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(range);
-        WatchedRangeCache<MirrorView> cache = new(store, range, ApplyChangesToView, TimeProvider.System, nameof(Mirror));
+        WatchedRangeCache<MirrorView> cache = new(store, range, ApplyUpdate, TimeProvider.System, nameof(Mirror));
         await cache.StartAsync(cancellationToken).ConfigureAwait(false);
         return new Mirror(cache);
     }
@@ -45,7 +45,7 @@ public sealed class Mirror : IAsyncDisposable
     /// <inheritdoc cref="FollowAsync"/>
     /// <param name="revision">The revision.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <remarks>A revision that changed nothing in the range is reached with the next change, or when the server reports progress.</remarks>
+    /// <remarks>With a client, a revision that changed nothing in the range is reached when the server next reports progress.</remarks>
     public Task<MirrorView> WaitAsync(long revision, CancellationToken cancellationToken = default) =>
         WaitAsync(revision, requiresLeader: false, cancellationToken);
 
@@ -54,16 +54,17 @@ public sealed class Mirror : IAsyncDisposable
     /// <param name="requiresLeader">Whether the wait fails without a leader, as with <see cref="Watch.WatchOptions.RequiresLeader"/>.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public Task<MirrorView> WaitAsync(long revision, bool requiresLeader, CancellationToken cancellationToken = default) =>
-        _cache.WaitAsync(view => view.Revision >= revision, requiresLeader, cancellationToken);
+        _cache.WaitAsync(revision, requiresLeader, cancellationToken);
 
     /// <summary>Stops updating the mirror.</summary>
     public ValueTask DisposeAsync() => _cache.StopAsync();
 
-    private static MirrorView ApplyChangesToView(MirrorView? previousView, IEnumerable<(string Key, KeyValue? Pair)> changes, long revision)
+    private static MirrorView ApplyUpdate(MirrorView? previousView, RangeUpdate update)
     {
-        IImmutableDictionary<string, KeyValue> items = previousView?.Items ?? ImmutableDictionary.Create<string, KeyValue>(StringComparer.Ordinal);
-        foreach ((string key, KeyValue? pair) in changes)
+        IImmutableDictionary<string, KeyValue> items =
+            update.ReplacesAll ? ImmutableDictionary.Create<string, KeyValue>(StringComparer.Ordinal) : previousView!.Items;
+        foreach ((string key, KeyValue? pair) in update.Changes)
             items = pair is null ? items.Remove(key) : items.SetItem(key, pair);
-        return new MirrorView { Revision = revision, Items = items };
+        return new MirrorView { Revision = update.Revision, Items = items };
     }
 }

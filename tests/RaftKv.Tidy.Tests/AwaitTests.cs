@@ -13,7 +13,7 @@ public sealed class AwaitTests
     [
         // These call the application's functions, JSON converters, event handlers or streams.
         "OptimisticTransactionRunner", "OptimisticTransaction.GetAsync", "UpdatePipeline", "WatchedRangeCache", "LeaderChangedDispatcher",
-        "StoreSnapshotCopy", "JsonExtensions",
+        "StoreSnapshotCopy", "JsonExtensions", "RangeLoad",
         "KeyValueStore.BackupAsync",
 
         // These read the history for watches, which must not delay the apply thread.

@@ -1,35 +1,37 @@
-using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using System.Runtime.ExceptionServices;
 using RaftKv.Coordination;
 using RaftKv.Watch;
 
 namespace RaftKv;
 
 /// <summary>
-/// Keeps an immutable copy of a range up to date. It reads the range at one revision and then watches it. If the watch's revision is compacted, it
-/// reads the range again.
+/// Keeps an immutable copy of a range up to date. It starts a watch, reads the range, and merges both. If the watch's revision is compacted, it
+/// starts again.
 /// </summary>
 /// <param name="store">The store.</param>
 /// <param name="range">The keys.</param>
-/// <param name="applyChanges">
-/// Builds the next copy from the previous one (null after a full read), the changes (a null pair is a deletion) and the revision.
-/// </param>
+/// <param name="applyUpdate">Builds the next copy from the previous one, which is null at first.</param>
 /// <param name="timeProvider">The clock for retry delays.</param>
 /// <param name="ownerName">The object name for <see cref="ObjectDisposedException"/>.</param>
 [SuppressMessage("Design", "CA1001", Justification = "Without a timer its source holds nothing.")]
 internal sealed class WatchedRangeCache<TCopy>(
-    IKeyValueStore store, KeyRange range, Func<TCopy?, IEnumerable<(string Key, KeyValue? Pair)>, long, TCopy> applyChanges,
-    TimeProvider timeProvider,
-    string ownerName)
+    IKeyValueStore store, KeyRange range, Func<TCopy?, RangeUpdate, TCopy> applyUpdate, TimeProvider timeProvider, string ownerName)
     where TCopy : class
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
 
     private readonly CancellationTokenSource _stopSource = new();
+    private readonly ProgressDemand _progressDemand = new();
+
+    // The read and the watch run concurrently, and either can complete a load.
+    private readonly Lock _updateLock = new();
+    private RangeLoad? _load;
+    private bool _needsLoad = true;
     private TaskCompletionSource _changedSignal = NewSignal();
     private TCopy? _current;
-    private long _revision;
+    private long _revision = -1;
     private Exception? _watchEndReason;
     private Exception? _failure;
     private string? _retriedFailureMessage;
@@ -54,8 +56,17 @@ internal sealed class WatchedRangeCache<TCopy>(
     /// <summary>Reads the range, and starts to watch it.</summary>
     public async Task StartAsync(CancellationToken cancellationToken)
     {
-        await ReloadAsync(cancellationToken).ConfigureAwait(false);
+        cancellationToken.ThrowIfCancellationRequested();
         Completion = RunWatchLoopAsync(isHosted: false);
+        try
+        {
+            await WaitAsync(0, cancellationToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            await StopAsync().ConfigureAwait(false);
+            throw;
+        }
     }
 
     /// <summary>Starts to read and watch the range. The first read is retried like any later one.</summary>
@@ -83,42 +94,84 @@ internal sealed class WatchedRangeCache<TCopy>(
         await Completion.ConfigureAwait(false);
     }
 
-    /// <summary>Waits for the first copy that meets a condition.</summary>
-    public async Task<TCopy> WaitAsync(Func<TCopy, bool> condition, CancellationToken cancellationToken)
+    /// <summary>Waits for the first copy that includes a revision.</summary>
+    public async Task<TCopy> WaitAsync(long revision, CancellationToken cancellationToken)
     {
-        // The operators of System.Linq.AsyncEnumerable would capture the caller's synchronization context.
-        await foreach (TCopy copy in StreamSnapshotsAsync(cancellationToken).ConfigureAwait(false))
+        if (Includes(revision))
+            return Current;
+        _progressDemand.AddWaiter();
+        try
         {
-            if (condition(copy))
-                return copy;
+            while (true)
+            {
+                Task changedTask = Volatile.Read(ref _changedSignal).Task;
+                Exception? endReason = WatchEndReason;
+                if (Includes(revision))
+                    return Current;
+                if (endReason is not null)
+                    ExceptionDispatchInfo.Throw(endReason);
+                await changedTask.OrCanceled(cancellationToken).ConfigureAwait(false);
+            }
         }
-        throw new UnreachableException();
+        finally
+        {
+            _progressDemand.RemoveWaiter();
+        }
     }
 
-    /// <summary>Waits for the first copy that meets a condition. If a leader is required, the wait ends when none is reached.</summary>
-    public Task<TCopy> WaitAsync(Func<TCopy, bool> condition, bool requiresLeader, CancellationToken cancellationToken) => requiresLeader
-        ? StoreEnvironment.LeaderLossMonitorOf(store).GuardAsync(token => WaitAsync(condition, token), range, cancellationToken)
-        : WaitAsync(condition, cancellationToken);
+    /// <summary>Waits for the first copy that includes a revision. If a leader is required, the wait ends when none is reached.</summary>
+    public Task<TCopy> WaitAsync(long revision, bool requiresLeader, CancellationToken cancellationToken) => requiresLeader
+        ? StoreEnvironment.LeaderLossMonitorOf(store).GuardAsync(token => WaitAsync(revision, token), range, cancellationToken)
+        : WaitAsync(revision, cancellationToken);
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    private async Task ReloadAsync(CancellationToken cancellationToken)
+    private bool Includes(long revision) => Volatile.Read(ref _revision) >= Math.Max(0, revision);
+
+    // The watch that starts before the read also continues after it. A new one could find its revision compacted already.
+    private async Task LoadAndWatchAsync()
     {
-        while (true)
+        RangeResult start = await store.RangeAsync(range, new RangeOptions { CountOnly = true }, _stopSource.Token).ConfigureAwait(false);
+        _load = new RangeLoad(start.Revision, start.Count);
+        using CancellationTokenSource watchSource = CancellationTokenSource.CreateLinkedTokenSource(_stopSource.Token);
+        Task watchTask = WatchAsync(start.Revision, watchSource.Token);
+        try
         {
-            long revision = (await store.RangeAsync(range, new RangeOptions { CountOnly = true }, cancellationToken).ConfigureAwait(false)).Revision;
-            List<(string, KeyValue?)> pairs = [];
-            try
+            await ReadPagesAsync(start.Revision).ConfigureAwait(false);
+        }
+        catch
+        {
+            await watchSource.CancelAsync().ConfigureAwait(false);
+            await watchTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
+        }
+        await watchTask.ConfigureAwait(false);
+    }
+
+    private async Task ReadPagesAsync(long revision)
+    {
+        RangeLoad.Pages pages = await RangeLoad.ReadPagesAsync(store, range, revision, _stopSource.Token).ConfigureAwait(false);
+        lock (_updateLock)
+        {
+            _load!.Add(pages);
+            PublishIfLoaded(_load);
+        }
+    }
+
+    private async Task WatchAsync(long afterRevision, CancellationToken cancellationToken)
+    {
+        WatchOptions options = new() { FromRevision = afterRevision + 1, ReportsProgress = true, ProgressDemand = _progressDemand };
+        await foreach (WatchBatch batch in store.WatchAsync(range, options, cancellationToken).ConfigureAwait(false))
+        {
+            lock (_updateLock)
             {
-                RangeOptions rangeOptions = new() { Revision = revision };
-                await foreach (KeyValue pair in store.EnumerateAsync(range, rangeOptions, cancellationToken).ConfigureAwait(false))
-                    pairs.Add((pair.KeyText, pair));
-                ApplyAndPublish(null, pairs, revision);
-                return;
-            }
-            catch (CompactedException)
-            {
-                // The revision was compacted during the read, so the read starts again.
+                if (_load is null)
+                {
+                    Publish(new RangeUpdate(batch.Revision, batch.Events.Select(ToChange), ReplacesAll: false));
+                    continue;
+                }
+                _load.Add(batch);
+                PublishIfLoaded(_load);
             }
         }
     }
@@ -126,24 +179,19 @@ internal sealed class WatchedRangeCache<TCopy>(
     // A decorator's exception ends a copy that a caller has opened, and that caller gets it. Nobody could open a hosted copy again, so it retries.
     private async Task RunWatchLoopAsync(bool isHosted)
     {
-        for (bool needsReload = isHosted; ;)
+        while (true)
         {
             try
             {
-                if (needsReload)
-                    await ReloadAsync(_stopSource.Token).ConfigureAwait(false);
-                needsReload = false;
-                WatchOptions watchOptions = new() { FromRevision = _revision + 1, ReportsProgress = true };
-                await foreach (WatchBatch batch in store.WatchAsync(range, watchOptions, _stopSource.Token).ConfigureAwait(false))
-                    ApplyAndPublish(Current, batch.Events.Select(ToChange), batch.Revision);
+                await (_needsLoad ? LoadAndWatchAsync() : WatchAsync(_revision, _stopSource.Token)).ConfigureAwait(false);
             }
             catch (CompactedException)
             {
                 // The watch was interrupted for so long that its revision was compacted.
-                needsReload = true;
+                _needsLoad = true;
             }
-            catch (Exception failure) when ((isHosted || failure is RaftKvException) && TransientFailureClassifier.IsTransient(failure)
-                && !_stopSource.IsCancellationRequested)
+            catch (Exception failure) when ((isHosted || (IsLoaded && failure is RaftKvException))
+                && TransientFailureClassifier.IsTransient(failure) && !_stopSource.IsCancellationRequested)
             {
                 Volatile.Write(ref _retriedFailureMessage, failure.Message);
                 await InPlaceTask.DelayCanceledOnPool(RetryDelay, timeProvider, _stopSource.Token)
@@ -161,10 +209,18 @@ internal sealed class WatchedRangeCache<TCopy>(
 
     private static (string, KeyValue?) ToChange(WatchEvent change) => (KeyTextDecoder.Decode(change.Key.Span), change.Current);
 
-    private void ApplyAndPublish(TCopy? previous, IEnumerable<(string, KeyValue?)> changes, long revision)
+    private void PublishIfLoaded(RangeLoad load)
     {
-        Volatile.Write(ref _current, applyChanges(previous, changes, revision));
-        _revision = revision;
+        if (load.TryMerge() is not { } update)
+            return;
+        Publish(update);
+        (_load, _needsLoad) = (null, false);
+    }
+
+    private void Publish(RangeUpdate update)
+    {
+        Volatile.Write(ref _current, applyUpdate(_current, update));
+        Volatile.Write(ref _revision, update.Revision);
         SignalChanged();
     }
 

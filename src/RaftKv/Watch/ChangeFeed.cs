@@ -18,6 +18,7 @@ internal sealed class ChangeFeed(WatchHub hub, RevisionSignal revisionSignal, Ti
     {
         Watcher watcher = new(keyRange, options, _fromRevision);
         hub.Register(watcher);
+        options.ProgressDemand?.Raised += ResumeProgress;
         try
         {
             while (true)
@@ -33,8 +34,11 @@ internal sealed class ChangeFeed(WatchHub hub, RevisionSignal revisionSignal, Ti
         }
         finally
         {
+            options.ProgressDemand?.Raised -= ResumeProgress;
             hub.Unregister(watcher);
         }
+
+        void ResumeProgress() => hub.ResumeProgress(watcher);
     }
 
     // While the member's state is being rebuilt, waits and then resumes at the same revision.

@@ -18,7 +18,7 @@ internal sealed class WaitingWatcherIndex
 
     public void Add(Watcher watcher)
     {
-        if (watcher.Options.ReportsProgress)
+        if (watcher.Options is { ReportsProgress: true, ProgressDemand: null or { HasWaiters: true } })
             _progressWatchers.AddLast(watcher.WaitListNode);
         else
             GetOrAddGroup(watcher).Watchers.AddLast(watcher.WaitListNode);

@@ -177,6 +177,24 @@ internal sealed class WatchHub(
             _waitingWatchers.Remove(watcher);
     }
 
+    /// <summary>Makes a waiting watch report the revisions that it has skipped for lack of a <see cref="ProgressDemand"/>, and later ones.</summary>
+    public void ResumeProgress(Watcher watcher)
+    {
+        lock (_lock)
+        {
+            if (watcher.WaitListNode.List is null)
+                return;
+            _waitingWatchers.Remove(watcher);
+            if (watcher.NextRevision >= _window.EndRevisionExclusive)
+            {
+                _waitingWatchers.Add(watcher);
+                return;
+            }
+            watcher.NextRevision = _window.EndRevisionExclusive - 1;
+        }
+        watcher.Wake();
+    }
+
     /// <summary>Moves a watch back to an earlier revision.</summary>
     /// <returns>Whether the watch was waiting. If so, the caller must wake it.</returns>
     public bool Rewind(Watcher watcher, long nextRevision)

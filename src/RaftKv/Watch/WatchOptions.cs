@@ -35,6 +35,9 @@ public sealed class WatchOptions
     /// <value>Bytes, 1 KiB to 64 MiB; default 1 MiB. Bounds the memory of a watch together with the size of a transaction.</value>
     public int BatchBytesMax { get; init; } = 1024 * 1024;
 
+    /// <summary>Lets an embedded store skip the progress reports for which nobody waits. Null to report all.</summary>
+    internal ProgressDemand? ProgressDemand { get; init; }
+
     /// <summary>Returns options that start at the given revision, unless a start revision is already set.</summary>
     internal WatchOptions WithStartRevisionIfUnset(long revision) => FromRevision != 0 ? this : new WatchOptions
     {

@@ -18,12 +18,14 @@ public sealed class PrefixView<T> : IAsyncDisposable
     private PrefixView(IKeyValueStore store, string prefix, JsonTypeInfo<T> type, ILogger logger)
     {
         (_prefix, _logger) = (prefix, logger);
-        ViewItems<T> noItems = new(type);
+        bool isShared = Immutability.IsImmutableWhenDeserialized(type);
         _rangeCache = new(
             store,
             KeyRange.Prefix(prefix),
-            (previous, changes, revision) => PrefixSnapshot<T>.ApplyChanges(
-                previous, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, noItems, LogUnreadable),
+            (previous, update) => (previous ?? PrefixSnapshot<T>.Empty).Apply(
+                update with { Changes = update.Changes.Select(change => (change.Key[prefix.Length..], change.Pair)) },
+                (name, pair) => ViewItem<T>.Create(name, pair, type, isShared),
+                LogUnreadable),
             StoreEnvironment.TimeProviderOf(store),
             nameof(PrefixView<>));
     }
@@ -50,12 +52,12 @@ public sealed class PrefixView<T> : IAsyncDisposable
     /// <inheritdoc cref="Current" path="/exception"/>
     public async IAsyncEnumerable<PrefixSnapshot<T>> FollowAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        long lastChangeRevision = -1;
+        long changeCount = -1;
         await foreach (PrefixSnapshot<T> snapshot in _rangeCache.StreamSnapshotsAsync(cancellationToken).ConfigureAwait(false))
         {
-            if (snapshot.LastChangeRevision != lastChangeRevision)
+            if (snapshot.ChangeCount != changeCount)
                 yield return snapshot;
-            lastChangeRevision = snapshot.LastChangeRevision;
+            changeCount = snapshot.ChangeCount;
         }
     }
 
@@ -73,7 +75,7 @@ public sealed class PrefixView<T> : IAsyncDisposable
     /// <param name="requiresLeader">Whether the wait fails without a leader, as with <see cref="Watch.WatchOptions.RequiresLeader"/>.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public Task<PrefixSnapshot<T>> WaitAsync(long revision, bool requiresLeader, CancellationToken cancellationToken = default) =>
-        _rangeCache.WaitAsync(snapshot => snapshot.Revision >= revision, requiresLeader, cancellationToken);
+        _rangeCache.WaitAsync(revision, requiresLeader, cancellationToken);
 
     /// <summary>Stops updating the view.</summary>
     public ValueTask DisposeAsync() => _rangeCache.StopAsync();
@@ -95,9 +97,6 @@ public sealed class PrefixView<T> : IAsyncDisposable
 
     private void LogUnreadable(string name, Exception error)
     {
-        // A reload after a compaction finds the same values again.
-        if (_rangeCache.IsLoaded && _rangeCache.Current.Unreadable.ContainsKey(name))
-            return;
         // The messages of other exceptions may quote the value.
         string reason = error is JsonException ? error.Message : $"Deserializing it throws {error.GetType().Name}.";
         CoordinationLog.ViewValueUnreadable(_logger, _prefix, _prefix + name, reason);
