@@ -74,6 +74,49 @@ public sealed class OptimisticRangeTests(Homes homes)
         Assert.Equal(lease, (await store.GetAsync("own/b"))!.Lease);
     }
 
+    [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
+    public async Task A_count_of_a_large_range_conflicts_with_every_change_and_sees_later_writes_of_its_transaction(Home home)
+    {
+        IKeyValueStore store = await homes.OpenAsync(home);
+        KeyRange range = KeyRange.Prefix("counted/");
+        foreach (int[] numbers in Enumerable.Range(100, 300).Chunk(100))
+            await store.TransactAsync(Transactions.Transaction.Always([.. numbers.Select(n => Transactions.Operation.Put($"counted/{n}", "v"))]));
+        Interposed interposed = new(store);
+        Queue<Func<Task>> interference = new(
+        [
+            async () => await store.DeleteAsync("counted/399"),
+            async () => await store.TransactAsync(
+                Transactions.Transaction.Always(Transactions.Operation.Delete("counted/398"), Transactions.Operation.Put("counted/new", "v"))),
+            () =>
+            {
+                // After the keys were read for the commit.
+                interposed.Before = async call => _ = call == "Transact" ? await store.DeleteAsync("counted/397") : null;
+                return Task.CompletedTask;
+            },
+            async () => await store.CompactAsync((await store.PutAsync("elsewhere", "")).Revision),
+        ]);
+        List<long> counts = [];
+
+        await interposed.TransactAsync(async transaction =>
+        {
+            counts.Add(await transaction.CountAsync(range));
+            transaction.Put("counted-sum", $"{counts[^1]}");
+            await interference.Dequeue()();
+        });
+        await store.TransactAsync(async transaction =>
+        {
+            counts.Add(await transaction.CountAsync(range));
+            transaction.Put("counted/396", "replaced");
+            transaction.Put("counted/added", "v");
+            transaction.Delete("counted/395");
+            transaction.Delete("counted/394");
+            transaction.Delete("counted/absent");
+            counts.Add(await transaction.CountAsync(range));
+        });
+
+        Assert.Equal([300, 299, 299, 298, 298, 297], counts);
+    }
+
     [Fact]
     public async Task A_commit_after_reading_too_many_keys_is_refused_with_the_range_and_its_size()
     {

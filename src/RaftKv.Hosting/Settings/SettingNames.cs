@@ -9,6 +9,8 @@ internal static class SettingNames
 
     public static bool IsIn(string name, string section) => name.StartsWith(section, StringComparison.OrdinalIgnoreCase);
 
+    public static bool HasEmptyPart(string name) => name is [] or [':', ..] or [.., ':'] || name.Contains("::", StringComparison.Ordinal);
+
     /// <summary>The sections that contain a name, from the innermost to the root.</summary>
     public static IEnumerable<string> SectionsAround(string name)
     {

@@ -16,11 +16,10 @@ internal sealed class SettingTransactions
     // A listener does not say which value it refuses, so all values of these transactions count as bad.
     private readonly HashSet<long> _revisionsRefusedByListener = [];
 
-    public void RecordPuts(StoredSettings state)
-    {
-        foreach (string name in state.Names)
-            Record(state.ModRevisionOf(name), name, state.ValueOf(name));
-    }
+    // Usually all changes apply, and nobody asks for their transactions. So the puts of a state are grouped only on demand.
+    private readonly List<StoredSettings> _ungroupedStates = [];
+
+    public void RecordPuts(StoredSettings state) => _ungroupedStates.Add(state);
 
     public void RecordEvents(IEnumerable<WatchEvent> events, StoredSettings current)
     {
@@ -46,16 +45,18 @@ internal sealed class SettingTransactions
         _revisionsRefusedByListener.UnionWith(names.Select(state.ModRevisionOf));
 
     /// <summary>Keeps only the transactions that still have a change to apply.</summary>
-    public void ForgetApplied(SettingValues published, StoredSettings state)
+    public void ForgetApplied(SettingValues published, SettingValues desired, StoredSettings state)
     {
-        foreach (long revision in _writesByRevision.Keys.Except(ListPending(published, state).Select(static pending => pending.Key)).ToArray())
+        if (published.Fingerprint == desired.Fingerprint)
+            _ungroupedStates.Clear();
+        foreach (long revision in GroupWrites().Keys.Except(ListPending(published, state).Select(static pending => pending.Key)).ToArray())
             _writesByRevision.Remove(revision);
         _revisionsRefusedByListener.IntersectWith(_writesByRevision.Keys);
     }
 
     /// <summary>The settings that were written together with one of the names, and that the same options read. It includes those names.</summary>
     public HashSet<string> ListCompanions(IReadOnlyCollection<string> names, SettingsTrials trials) => new(
-        _writesByRevision.Values.Where(static writes => writes.Count > 1).SelectMany(writes =>
+        GroupWrites().Values.Where(static writes => writes.Count > 1).SelectMany(writes =>
         {
             ConfigurationReads[] readers = ListReaders(names.Where(writes.ContainsKey), trials);
             return writes.Keys.Where(name => readers.Any(reads => reads.DependsOn(name)));
@@ -102,11 +103,22 @@ internal sealed class SettingTransactions
     ];
 
     private IEnumerable<KeyValuePair<long, Writes>> ListPending(SettingValues values, StoredSettings state) =>
-        _writesByRevision.Where(transaction => transaction.Value.Count > 1 && transaction.Key <= state.Revision
+        GroupWrites().Where(transaction => transaction.Value.Count > 1 && transaction.Key <= state.Revision
             && transaction.Value.Any(write => values[write.Key] != write.Value && IsLastWrite(write.Key, transaction.Key, state)));
 
     private bool IsLastWrite(string name, long revision, StoredSettings state) =>
         state.ModRevisionOf(name) == (_writesByRevision[revision][name] is null ? 0 : revision);
+
+    private SortedDictionary<long, Writes> GroupWrites()
+    {
+        foreach (StoredSettings state in _ungroupedStates)
+        {
+            foreach (string name in state.Names)
+                Record(state.ModRevisionOf(name), name, state.ValueOf(name));
+        }
+        _ungroupedStates.Clear();
+        return _writesByRevision;
+    }
 
     private void Record(long revision, string name, string? value)
     {

@@ -32,8 +32,11 @@ internal sealed class SettingValues
         names.Aggregate(this, (values, name) => values.With(name, source[name]));
 
     /// <summary>The names whose values differ, in an order that is the same on all replicas.</summary>
-    public string[] Differences(SettingValues other) =>
-        [.. other.Items.Keys.Union(Items.Keys, SettingNames.Comparer).Where(name => this[name] != other[name]).Order(SettingNames.Comparer)];
+    public string[] Differences(SettingValues other) => Items == other.Items ? [] :
+    [
+        .. other.Items.Where(item => this[item.Key] != item.Value).Concat(Items.Where(item => !other.Items.ContainsKey(item.Key)))
+            .Select(static item => item.Key).Order(SettingNames.Comparer),
+    ];
 
     private static UInt128 Hash(string name, string? value) =>
         value is null ? 0 : BitConverter.ToUInt128(SHA256.HashData(Encoding.UTF8.GetBytes($"{name.Length}:{name.ToUpperInvariant()}{value}")));

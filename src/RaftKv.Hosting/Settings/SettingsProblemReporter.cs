@@ -23,7 +23,7 @@ internal sealed class SettingsProblemReporter(string? storeKey, ILogger logger)
         StoredSettings stored, SettingValues desired, SettingValues published, SettingsTrials trials, SettingTransactions transactions,
         string[] heldBackNames)
     {
-        if (!_hasWarnedOfEmptyPart && stored.Names.FirstOrDefault(static name => $":{name}:".Contains("::", StringComparison.Ordinal)) is { } odd)
+        if (!_hasWarnedOfEmptyPart && stored.Names.FirstOrDefault(SettingNames.HasEmptyPart) is { } odd)
         {
             _hasWarnedOfEmptyPart = true;
             HostingLog.SettingNameHasEmptyPart(logger, stored.KeyOf(odd), odd, stored.Prefix);

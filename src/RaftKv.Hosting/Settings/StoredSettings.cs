@@ -1,16 +1,19 @@
+using RaftKv.Transactions;
+
 namespace RaftKv.Hosting.Settings;
 
 /// <summary>The keys under the settings' prefix at one revision, by configuration name.</summary>
 internal sealed class StoredSettings
 {
-    private readonly Dictionary<string, KeyValue> _pairsByName = new(SettingNames.Comparer);
+    private readonly Dictionary<string, KeyValue> _pairsByName;
 
-    public StoredSettings(string prefix, IEnumerable<KeyValue> pairs, long revision)
+    public StoredSettings(string prefix, IReadOnlyCollection<KeyValue> pairs, long revision)
     {
         Prefix = prefix;
         Revision = revision;
+        _pairsByName = new Dictionary<string, KeyValue>(pairs.Count, SettingNames.Comparer);
         // Configuration names are case-insensitive. If several keys map to one name, the last written wins.
-        foreach (KeyValue pair in pairs.OrderBy(static pair => pair.ModRevision).ThenBy(static pair => pair.KeyText, StringComparer.Ordinal))
+        foreach (KeyValue pair in pairs.OrderBy(static pair => pair.ModRevision).ThenBy(static pair => pair.Key, KeyBytesComparer.Instance))
         {
             string name = NameOf(pair.KeyText);
             // Consul has an empty key for each folder. As a setting, it would be an element without a name.
@@ -50,6 +53,7 @@ internal sealed class StoredSettings
     public string? ValueOf(string name) => _pairsByName.GetValueOrDefault(name)?.ValueText.TrimStart('\uFEFF');
 
     /// <summary>Replaces the values of the selected names with the stored ones.</summary>
-    public SettingValues CopyInto(SettingValues values, Func<string, bool> isSelected) => Names.Union(values.Items.Keys, SettingNames.Comparer)
-        .Where(isSelected).Aggregate(values, (copy, name) => copy.With(name, ValueOf(name)));
+    public SettingValues CopyInto(SettingValues values, Func<string, bool> isSelected) =>
+        Names.Concat(values.Items.Keys.Where(name => !_pairsByName.ContainsKey(name)))
+            .Where(isSelected).Aggregate(values, (copy, name) => copy.With(name, ValueOf(name)));
 }

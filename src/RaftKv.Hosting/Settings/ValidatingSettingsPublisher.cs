@@ -47,7 +47,7 @@ internal sealed class ValidatingSettingsPublisher(
         // A listener refuses a transaction as a whole, so any of its keys may be the cause.
         heldBackNames = heldBackNames.Except(_listenerRefusals.SelectMany(static refusal => refusal.Names), SettingNames.Comparer);
         reporter.Report(Stored, _desired, _published, trials, _transactions, [.. heldBackNames]);
-        _transactions.ForgetApplied(_published, Stored);
+        _transactions.ForgetApplied(_published, _desired, Stored);
     }
 
     // The search among invalid settings can take seconds, and the other settings must not wait for it.

@@ -11,6 +11,9 @@ namespace RaftKv.Coordination;
 /// </summary>
 public sealed class OptimisticTransaction
 {
+    // A count reads up to this many keys at once, because a commit needs them. The keys of a larger range are read only for a commit.
+    private const int CountedKeysMax = 128;
+
     private readonly IKeyValueStore _store;
     private readonly CancellationToken _cancellationToken;
     private readonly Lock _lock = new();
@@ -96,13 +99,37 @@ public sealed class OptimisticTransaction
     /// </remarks>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
-    public async ValueTask<IReadOnlyList<KeyValue>> RangeAsync(KeyRange range) => await ReadRangeAsync(range, keysOnly: false).InPlace();
+    public async ValueTask<IReadOnlyList<KeyValue>> RangeAsync(KeyRange range)
+    {
+        ArgumentNullException.ThrowIfNull(range);
+        RangeResult rangeResult = await ReadSnapshotAsync(range, keysOnly: false).InPlace();
+        return MergeWithWrites(range, rangeResult, await _snapshotRevisionTask!.InPlace(), keysOnly: false);
+    }
 
     /// <summary>Counts the keys in a range, without reading their values. Conflicts and limits are those of <see cref="RangeAsync"/>.</summary>
     /// <param name="range">The keys.</param>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
-    public async ValueTask<long> CountAsync(KeyRange range) => (await ReadRangeAsync(range, keysOnly: true).InPlace()).Count;
+    public async ValueTask<long> CountAsync(KeyRange range)
+    {
+        ArgumentNullException.ThrowIfNull(range);
+        RangeResult rangeResult = await ReadSnapshotAsync(range, keysOnly: true, limit: IsReadOnly ? CountedKeysMax : 0).InPlace();
+        long revision = await _snapshotRevisionTask!.InPlace();
+        if (rangeResult.More)
+        {
+            lock (_lock)
+            {
+                ThrowIfFunctionReturned();
+                if (IsReadOnly)
+                {
+                    _rangeReads.AddCount(range, revision, rangeResult.Count);
+                    return rangeResult.Count;
+                }
+            }
+            rangeResult = await ReadSnapshotAsync(range, keysOnly: true).InPlace();
+        }
+        return MergeWithWrites(range, rangeResult, revision, keysOnly: true).Count;
+    }
 
     /// <summary>Stores a value as text, when the transaction commits.</summary>
     /// <param name="key">The key.</param>
@@ -183,6 +210,14 @@ public sealed class OptimisticTransaction
     /// <returns>Null after a commit. After a conflict, the next attempt, which may already know the keys' new values.</returns>
     internal async ValueTask<OptimisticTransaction?> CommitOrGetNextAttemptAsync(Func<Transaction, Task<bool>>? tryCommit)
     {
+        foreach ((KeyRange range, long count) in _rangeReads.CountedRanges)
+        {
+            // The latest keys serve as well as the snapshot's, which may be compacted: if they are as many, a different key fails the commit.
+            RangeResult latest = await _store.RangeAsync(range, new RangeOptions { KeysOnly = true }, _cancellationToken).InPlace();
+            if (latest.Count != count)
+                return new OptimisticTransaction(_store, _cancellationToken);
+            _rangeReads.AddPairs(latest.Items, keysOnly: true);
+        }
         Transaction commitTransaction = _rangeReads.AddRangeUnchangedConditions(Transaction.When(
             [.. _reads.Select(read => Compare.ModRevision(read.Key).Equal(read.Value?.ModRevision ?? 0))])
             .Then([.. _writes.Select(write => write.Value is (byte[] value, var options)
@@ -219,15 +254,14 @@ public sealed class OptimisticTransaction
         }
     }
 
-    private async ValueTask<List<KeyValue>> ReadRangeAsync(KeyRange range, bool keysOnly)
+    private List<KeyValue> MergeWithWrites(KeyRange range, RangeResult rangeResult, long revision, bool keysOnly)
     {
-        ArgumentNullException.ThrowIfNull(range);
-        RangeResult rangeResult = await ReadSnapshotAsync(range, keysOnly).InPlace();
-        long revision = await _snapshotRevisionTask!.InPlace();
         lock (_lock)
         {
             ThrowIfFunctionReturned();
             _rangeReads.Add(range, revision, rangeResult.Items, keysOnly);
+            if (IsReadOnly)
+                return [.. rangeResult.Items];
             List<KeyValue> pairs = [.. rangeResult.Items.Where(pair => !_writes.ContainsKey(pair.KeyText))];
             foreach ((string key, (byte[]? value, _)) in _writes.Where(write => range.Contains(KeyRange.ToUtf8(write.Key))))
             {
@@ -242,7 +276,7 @@ public sealed class OptimisticTransaction
     }
 
     // The first read determines the snapshot's revision. Concurrent reads wait for it.
-    private ValueTask<RangeResult> ReadSnapshotAsync(KeyRange keys, bool keysOnly)
+    private ValueTask<RangeResult> ReadSnapshotAsync(KeyRange keys, bool keysOnly, int limit = 0)
     {
         TaskCompletionSource<long>? pendingSnapshotRevision = null;
         lock (_lock)
@@ -253,15 +287,17 @@ public sealed class OptimisticTransaction
             _snapshotRevisionTask ??= (pendingSnapshotRevision = new TaskCompletionSource<long>()).Task;
         }
         return pendingSnapshotRevision is null
-            ? ReadAtRevisionAsync(keys, keysOnly, _snapshotRevisionTask)
-            : ReadAndPinRevisionAsync(keys, keysOnly, pendingSnapshotRevision);
+            ? ReadAtRevisionAsync(keys, keysOnly, limit, _snapshotRevisionTask)
+            : ReadAndPinRevisionAsync(keys, keysOnly, limit, pendingSnapshotRevision);
     }
 
-    private async ValueTask<RangeResult> ReadAndPinRevisionAsync(KeyRange keys, bool keysOnly, TaskCompletionSource<long> pendingSnapshotRevision)
+    private async ValueTask<RangeResult> ReadAndPinRevisionAsync(
+        KeyRange keys, bool keysOnly, int limit, TaskCompletionSource<long> pendingSnapshotRevision)
     {
         try
         {
-            RangeResult rangeResult = await _store.RangeAsync(keys, new RangeOptions { KeysOnly = keysOnly }, _cancellationToken).InPlace();
+            RangeOptions options = new() { KeysOnly = keysOnly, Limit = limit };
+            RangeResult rangeResult = await _store.RangeAsync(keys, options, _cancellationToken).InPlace();
             pendingSnapshotRevision.SetResult(rangeResult.Revision);
             return rangeResult;
         }
@@ -273,7 +309,7 @@ public sealed class OptimisticTransaction
         }
     }
 
-    private async ValueTask<RangeResult> ReadAtRevisionAsync(KeyRange keys, bool keysOnly, Task<long> revisionTask)
+    private async ValueTask<RangeResult> ReadAtRevisionAsync(KeyRange keys, bool keysOnly, int limit, Task<long> revisionTask)
     {
         // Only an embedded store can read locally. A client's next request may reach a member that has not applied the revision yet.
         RangeOptions snapshotOptions = new()
@@ -281,6 +317,7 @@ public sealed class OptimisticTransaction
             Revision = await revisionTask.InPlace(),
             Serializable = StoreEnvironment.IsEmbedded(_store),
             KeysOnly = keysOnly,
+            Limit = limit,
         };
         try
         {

@@ -5,14 +5,16 @@ namespace RaftKv.Coordination;
 /// <summary>A registered instance of a service.</summary>
 public sealed class ServiceInstance
 {
-    internal ServiceInstance(KeyValue pair) => (Value, Since) = (pair.Value, pair.CreateRevision);
+    internal ServiceInstance(KeyValue pair) => Pair = pair;
 
     /// <summary>The value that the instance registered, such as its address.</summary>
-    public ReadOnlyMemory<byte> Value { get; }
+    public ReadOnlyMemory<byte> Value => Pair.Value;
 
     /// <summary><see cref="Value"/> read as UTF-8.</summary>
     public string ValueText => Encoding.UTF8.GetString(Value.Span);
 
     /// <summary>The store revision at which the instance registered. It is unique to this instance.</summary>
-    public long Since { get; }
+    public long Since => Pair.CreateRevision;
+
+    internal KeyValue Pair { get; }
 }

@@ -1,4 +1,6 @@
 using System.Runtime.CompilerServices;
+using RaftKv.Transactions;
+using RaftKv.Watch;
 
 namespace RaftKv.Coordination;
 
@@ -72,17 +74,38 @@ public sealed class Services
     private async IAsyncEnumerable<IReadOnlyList<ServiceInstance>> ObserveAsync(
         DistributedWaitQueue waitQueue, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        while (true)
+        (List<ServiceInstance> Instances, long Revision) known = ([], 0);
+        for (WatchBatch? changes = null; ;)
         {
-            (IReadOnlyList<ServiceInstance> instances, long revision) = await CoordinationRules.RetryTransientFailuresAsync(
-                () => ReadInstancesAsync(waitQueue, cancellationToken), _timeProvider, cancellationToken).ConfigureAwait(false);
-            yield return instances;
-            await KeyChangeWaiter.WaitForChangeOrRetryAsync(
-                _store, waitQueue.Reader.Keys, revision, _timeProvider, cancellationToken).ConfigureAwait(false);
+            known = await CoordinationRules.RetryTransientFailuresAsync(
+                () => changes is null
+                    ? ReadInstancesAsync(waitQueue, cancellationToken)
+                    : ApplyChangesAsync(waitQueue, known.Instances, changes, cancellationToken),
+                _timeProvider, cancellationToken).ConfigureAwait(false);
+            yield return known.Instances.AsReadOnly();
+            changes = await KeyChangeWaiter.WaitForChangeOrRetryAsync(
+                _store, waitQueue.Reader.Keys, known.Revision, _timeProvider, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private async ValueTask<(IReadOnlyList<ServiceInstance> Instances, long Revision)> ReadInstancesAsync(
+    private async ValueTask<(List<ServiceInstance> Instances, long Revision)> ApplyChangesAsync(
+        DistributedWaitQueue waitQueue, List<ServiceInstance> known, WatchBatch changes, CancellationToken cancellationToken)
+    {
+        SortedDictionary<ReadOnlyMemory<byte>, KeyValue?> changed = new(KeyBytesComparer.Instance);
+        foreach (WatchEvent change in changes.Events)
+            changed[change.Key] = change.Current;
+        List<ServiceInstance> instances = new(known.Count + changed.Count);
+        instances.AddRange(known.Where(instance => !changed.ContainsKey(instance.Pair.Key)));
+        foreach (KeyValue pair in changed.Values.OfType<KeyValue>().Where(waitQueue.Reader.IsWaiterOrHolderKey))
+            instances.Add(new ServiceInstance(pair));
+        instances.Sort(static (left, right) => left.Since.CompareTo(right.Since));
+        List<KeyValue> pairs = instances.ConvertAll(static instance => instance.Pair);
+        return await _restoredLeaseVerifier.WaitForUnconfirmedLeasesAsync(pairs, changes.Revision, cancellationToken).InPlace()
+            ? (instances, changes.Revision)
+            : await ReadInstancesAsync(waitQueue, cancellationToken).InPlace();
+    }
+
+    private async ValueTask<(List<ServiceInstance> Instances, long Revision)> ReadInstancesAsync(
         DistributedWaitQueue waitQueue, CancellationToken cancellationToken)
     {
         while (true)
