@@ -45,6 +45,8 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("transact", () => store.TransactAsync(Transaction.Always(Operation.Put("k", "2"))));
         Call("update", () => store.UpdateAsync("k", Number, static number => number + 1));
         Call("optimistic", () => store.TransactAsync(static transaction => transaction.GetAsync("k").AsTask()));
+        Call("update with revision", () => store.UpdateWithRevisionAsync("k", Number, static number => number + 1));
+        Call("optimistic pair", () => store.TransactWithRevisionAsync(static transaction => transaction.GetPairAsync("k").AsTask()));
         Call("optimistic range", () => store.TransactAsync(transaction => transaction.RangeAsync(keys).AsTask()));
         Call("optimistic count", () => store.TransactAsync(transaction => transaction.CountAsync(keys).AsTask()));
         Call("delete", () => store.DeleteAsync("k"));
