@@ -159,7 +159,8 @@ public sealed partial class ShortHistoryTests(Homes homes)
                 if (seed % 2 == 1)
                     await WriteAsync([($"{prefix}{_random.Next(2 * KeyCount):D2}", $"{PairsRead}")]);
                 // The history is short, but long enough for a watch that is open.
-                await Until.True(() => Volatile.Read(ref _watchCount) == 0 || Volatile.Read(ref _watchedRevision) >= LastChange, "the watch has the change");
+                await Until.True(
+                    () => Volatile.Read(ref _watchCount) == 0 || Volatile.Read(ref _watchedRevision) >= LastChange, "the watch has the change");
             }
             await _store.CompactAsync((await _store.PutAsync("elsewhere", "")).Revision);
         }

@@ -7,7 +7,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>The bytes that a call allocates beside many keys or followers. They are counted for the whole process, so these tests run alone.</summary>
+/// <summary>The bytes that a call allocates beside many keys or followers. The whole process counts, so these tests run alone.</summary>
 [Long]
 [Collection(nameof(LargePrefixCostTests))]
 [CollectionDefinition(nameof(LargePrefixCostTests), DisableParallelization = true)]

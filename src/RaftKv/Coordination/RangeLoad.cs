@@ -2,7 +2,7 @@ using RaftKv.Watch;
 
 namespace RaftKv;
 
-/// <summary>Merges a read of a range with a watch that started before it, so that the read may outlast the store's history. Not thread-safe.</summary>
+/// <summary>Merges a read of a range with a watch that started before it, so that the read may outlast the history. Not thread-safe.</summary>
 /// <remarks>
 /// After a compaction, the read continues at a newer revision, so its pages can be ahead of the watch. A page that has a later put shows that by
 /// the put's revision. A page that lacks a key because of a later deletion leaves fewer keys than the watch has counted. In both cases, the watch

@@ -1,7 +1,7 @@
 namespace RaftKv.Coordination;
 
 /// <summary>A node of an immutable AVL tree of items, ordered by name. Null is the empty tree.</summary>
-/// <remarks>Versions share their unchanged subtrees, so a comparison can skip those. The framework's immutable collections hide their nodes.</remarks>
+/// <remarks>Versions share their unchanged subtrees, so a comparison can skip those. .NET's immutable collections hide their nodes.</remarks>
 internal sealed class ViewTree<T>
 {
     private readonly ViewTree<T>? _left;
