@@ -91,14 +91,14 @@ public sealed class EtcdApiOptions
     public JwtOptions? Jwt { get; set; }
 
     /// <summary>The maximum size of a client's request.</summary>
-    /// <value>Bytes; default 1.5 MiB. The store has a limit of its own: <see cref="KeyValueStoreOptions.RequestBytesMax"/>.</value>
+    /// <value>Bytes; default 1.5 MiB. The store has a limit of its own: <see cref="StoreOptionsBase.RequestBytesMax"/>.</value>
     public int RequestBytesMax { get; set; } = 3 * 512 * 1024;
 
     /// <summary>The minimum time to live of a lease. A shorter one is raised to this value.</summary>
     /// <value>Default 2 s, which is 1.5 election timeouts, rounded up; at least 1 s.</value>
     public TimeSpan LeaseTimeMin { get; set; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>The quota that the metrics report. Set it to the store's <see cref="KeyValueStoreOptions.StoreBytesMax"/>.</summary>
+    /// <summary>The quota that the metrics report. Set it to the store's <see cref="StoreOptionsBase.StoreBytesMax"/>.</summary>
     /// <value>Bytes; default 2 GiB.</value>
     public long QuotaBytes { get; set; } = 2L * 1024 * 1024 * 1024;
 

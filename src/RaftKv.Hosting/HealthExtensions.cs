@@ -22,8 +22,8 @@ public static class HealthExtensions
     /// check. It is degraded while the store rejects puts or an object has a warning.
     /// <c>raftkv-quorum</c> contacts the leader, and is degraded while a member is unreachable
     /// (<see cref="Node.ClusterHealth"/>). Do not use it as a liveness probe, because a restart does not help. With
-    /// <see cref="RaftKvOptions.Backup"/>, the additional check <c>raftkv-backup</c> is degraded while backups fail or are overdue. For a store with
-    /// a key, the names are <c>raftkv-KEY-live</c> and so on.
+    /// <see cref="StoreOptionsBase.Backup"/>, the additional check <c>raftkv-backup</c> is degraded while backups fail or are overdue. For a store
+    /// with a key, the names are <c>raftkv-KEY-live</c> and so on.
     /// </remarks>
     public static IHealthChecksBuilder AddRaftKv(this IHealthChecksBuilder checks, string? key = null)
     {

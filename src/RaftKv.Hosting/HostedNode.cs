@@ -7,7 +7,7 @@ namespace RaftKv.Hosting;
 /// <typeparam name="TMachine">The state machine.</typeparam>
 /// <remarks>
 /// The node opens in the background when the application starts, or on demand at an earlier call. Each method first waits until the node is open
-/// and has replayed its log. After <see cref="HostedNodeOptions.RequestTimeout"/>, that wait fails with <see cref="RaftKvError.NotOpen"/>.
+/// and has replayed its log. After <see cref="MemberOptionsBase.RequestTimeout"/>, that wait fails with <see cref="RaftKvError.NotOpen"/>.
 /// </remarks>
 public sealed class HostedNode<TMachine>
     where TMachine : class, IStateMachine

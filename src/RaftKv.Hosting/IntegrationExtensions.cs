@@ -48,7 +48,7 @@ public static class IntegrationExtensions
     /// <param name="prefix">The key prefix of the cache entries.</param>
     /// <remarks>
     /// Every replica sees a change immediately. An entry without an expiration stays until it is removed. The maximum value size is slightly less
-    /// than <see cref="RaftKvOptions.RequestBytesMax"/>. <c>HybridCache</c> also keeps a copy in each process, which can be stale until
+    /// than <see cref="StoreOptionsBase.RequestBytesMax"/>. <c>HybridCache</c> also keeps a copy in each process, which can be stale until
     /// <c>LocalCacheExpiration</c>. Output caching does not use this interface. Old entries are not kept in the history
     /// (<see cref="KeyValueStore.DropOldValuesAsync"/>).
     /// </remarks>

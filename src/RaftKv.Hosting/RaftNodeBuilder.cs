@@ -18,10 +18,10 @@ public sealed class RaftNodeBuilder
 
     /// <summary>
     /// Makes members communicate over the application's Kestrel port instead of a separate port. Use that port in
-    /// <see cref="HostedNodeOptions.Peers"/> or <see cref="HostedNodeOptions.Members"/>. Stores can use the same port.
+    /// <see cref="MemberOptionsBase.Peers"/> or <see cref="HostedNodeOptions.Members"/>. Stores can use the same port.
     /// </summary>
     /// <remarks>
-    /// It requires <see cref="HostedNodeOptions.SharedSecret"/> or certificates, and has the limits of <see cref="HttpPortExtensions.UseHttpPort"/>.
+    /// It requires <see cref="MemberOptionsBase.SharedSecret"/> or certificates, and has the limits of <see cref="HttpPortExtensions.UseHttpPort"/>.
     /// </remarks>
     public RaftNodeBuilder UseHttpPort()
     {

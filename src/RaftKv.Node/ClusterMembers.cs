@@ -13,7 +13,7 @@ namespace RaftKv.Node;
 /// A change completes when it is committed. A follower that forwarded it may see it a moment later. Changes run one at a time. A change that is
 /// already in effect succeeds immediately, so a call with an unknown outcome is safe to repeat.
 /// <para>
-/// A change fails with a <see cref="RaftKvException"/> after <see cref="RaftNodeOptions.RequestTimeout"/> at the latest.
+/// A change fails with a <see cref="RaftKvException"/> after <see cref="MemberOptionsBase.RequestTimeout"/> at the latest.
 /// <see cref="RaftKvError.NotLeader"/>: no leader was reachable. <see cref="RaftKvError.MembershipRefused"/>: the change is invalid.
 /// <see cref="RaftKvError.UnhealthyCluster"/>: it would lose the quorum (<see cref="MembershipChange.Force"/> overrides this).
 /// <see cref="RaftKvError.Timeout"/>: the deadline passed, and the outcome reports whether the change may still take effect.
@@ -48,8 +48,8 @@ public sealed class ClusterMembers
     }
 
     /// <summary>
-    /// Adds a member; see <see cref="MembershipChange.Add"/>. Start the new node with <see cref="RaftNodeOptions.JoinsExisting"/>. A node that starts
-    /// with <see cref="RaftNodeOptions.JoinThrough"/> needs no such call.
+    /// Adds a member; see <see cref="MembershipChange.Add"/>. Start the new node with <see cref="MemberOptionsBase.JoinsExisting"/>. A node that
+    /// starts with <see cref="RaftNodeOptions.JoinThrough"/> needs no such call.
     /// </summary>
     public Task AddAsync(NodeId node, EndPoint address, CancellationToken cancellationToken = default) =>
         ChangeAsync(MembershipChange.Add(node, address), cancellationToken);
@@ -68,8 +68,8 @@ public sealed class ClusterMembers
         ChangeAsync(MembershipChange.Replace(replaced, node, address), cancellationToken);
 
     /// <summary>
-    /// Activates the newest log format that the leader's build supports. Call this if <see cref="RaftNodeOptions.ActivatesFormats"/> is off. It fails
-    /// while a member is unreachable or does not support that format, and the error includes that member.
+    /// Activates the newest log format that the leader's build supports. Call this if <see cref="MemberOptionsBase.ActivatesFormats"/> is off. It
+    /// fails while a member is unreachable or does not support that format, and the error includes that member.
     /// </summary>
     public Task ActivateFormatAsync(CancellationToken cancellationToken = default) =>
         ChangeAsync(MembershipChange.ActivateFormat(), cancellationToken);

@@ -70,7 +70,7 @@ public static class ClusterRecovery
 
     /// <summary>Finds the files of a member's log, for tools that read them. It does not lock the data directory or change the log.</summary>
     /// <param name="dataDirectory">The member's directory.</param>
-    /// <param name="logDirectory">The member's <see cref="RaftNodeOptions.LogDirectory"/>, or null for the one that it last used.</param>
+    /// <param name="logDirectory">The member's <see cref="MemberOptionsBase.LogDirectory"/>, or null for the one that it last used.</param>
     /// <returns>The full path of the directory with the segments, or null if the member uses a custom log store.</returns>
     /// <exception cref="RaftKvException">
     /// <see cref="RaftKvError.WrongDirectory"/>: the log is missing or belongs to another member, or the data directory is a copy and no log
@@ -96,8 +96,8 @@ public static class ClusterRecovery
     /// <summary>
     /// Prepares one member's directory to bootstrap a cluster from existing state, such as a backup. With
     /// <see cref="RaftNodeOptions.Members"/>, prepare every member from the same state and with the same list. With
-    /// <see cref="RaftNodeOptions.Peers"/>, prepare only one replica and start it first, because each prepared replica is a cluster of its own. This
-    /// overload is for a <see cref="RaftNode"/>, which runs group 0.
+    /// <see cref="MemberOptionsBase.Peers"/>, prepare only one replica and start it first, because each prepared replica is a cluster of its own.
+    /// This overload is for a <see cref="RaftNode"/>, which runs group 0.
     /// </summary>
     /// <param name="options">
     /// The member's ID, cluster name, members and directory. Use a new cluster name if members of the old cluster may still run.
@@ -165,7 +165,7 @@ public static class ClusterRecovery
 
     /// <summary>
     /// Prepares one member's empty directory to bootstrap a cluster from a backup that <see cref="RaftNode.BackupAsync"/> wrote. Restore the same
-    /// backup on each of the <see cref="RaftNodeOptions.Members"/>. With <see cref="RaftNodeOptions.Peers"/>, restore only one replica and start it
+    /// backup on each of the <see cref="RaftNodeOptions.Members"/>. With <see cref="MemberOptionsBase.Peers"/>, restore only one replica and start it
     /// first. For the groups of a <see cref="NodeHost"/>, use <see cref="FoundedGroup.FromBackup"/>.
     /// </summary>
     /// <param name="options">The options that the member will start with. Use a new cluster name if members of the old cluster may still run.</param>

@@ -91,7 +91,7 @@ internal interface IRaftNode
 
     /// <summary>
     /// Sets the handler for operator connections on the members' port. They are accepted only over TLS, with
-    /// <see cref="RaftNodeOptions.SharedSecret"/> or a certificate of the cluster. Groups on one host share the handler that was set last.
+    /// <see cref="MemberOptionsBase.SharedSecret"/> or a certificate of the cluster. Groups on one host share the handler that was set last.
     /// </summary>
     /// <param name="handler">Serves one connection.</param>
     void ServeOperators(OperatorHandler handler)

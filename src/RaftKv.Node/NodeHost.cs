@@ -60,6 +60,7 @@ public sealed class NodeHost : IAsyncDisposable
     public static async Task<NodeHost> OpenAsync(RaftNodeOptions options, CancellationToken cancellationToken = default)
     {
         NodeOptionsValidator.ThrowIfInvalid(options);
+        options = options.Copy();
         if (options.UsesDiscovery)
         {
             throw new RaftKvException("Peers and PeerSource work only for a node with one group. A NodeHost needs Members.", WriteOutcome.NotApplied)

@@ -30,7 +30,7 @@ internal static class NodeOptionsValidator
 
     /// <summary>One sentence for each mistake.</summary>
     public static IReadOnlyList<string> FindErrors(RaftNodeOptions options, bool isOffline = false) =>
-        [.. options.ConfigurationErrors, .. IdentityErrors(options), .. NetworkOptionErrors(options), .. AddressErrors(options),
+        [.. options.SectionParser.Errors, .. IdentityErrors(options), .. NetworkOptionErrors(options), .. AddressErrors(options),
             .. DiscoveryOptionErrors(options),
             .. OptionsPropertyTable<RaftNodeOptions>.FindErrors(options), .. TimingErrors(options), .. LimitErrors(options),
             .. SecretErrors(options, isOffline)];

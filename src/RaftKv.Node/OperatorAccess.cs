@@ -11,7 +11,7 @@ internal sealed class OperatorAccess
     /// <summary>The cluster's name.</summary>
     public required string ClusterId { get; init; }
 
-    /// <summary>The members' <see cref="RaftNodeOptions.SharedSecret"/>; null when they have none.</summary>
+    /// <summary>The members' <see cref="MemberOptionsBase.SharedSecret"/>; null when they have none.</summary>
     public string? SharedSecret { get; init; }
 
     /// <summary>A certificate that names the cluster, such as <c>raftkv://cluster/operator</c>; null when the members have none.</summary>

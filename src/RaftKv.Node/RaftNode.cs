@@ -37,7 +37,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// <summary>Lists and changes the cluster's members.</summary>
     public ClusterMembers Members { get; }
 
-    /// <summary>The node's clock; see <see cref="RaftNodeOptions.TimeProvider"/>.</summary>
+    /// <summary>The node's clock; see <see cref="MemberOptionsBase.TimeProvider"/>.</summary>
     public TimeProvider Time => _runtime.Host.Clock;
 
     /// <summary>The group's ID. It is 0 unless the node runs in a <see cref="NodeHost"/>.</summary>
@@ -96,6 +96,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     {
         NodeOptionsValidator.ThrowIfInvalid(options);
         ArgumentNullException.ThrowIfNull(openMachine);
+        options = options.Copy();
         // Opening reads the whole log, which may take seconds, so it does not run on the caller's thread.
         cancellationToken.ThrowIfCancellationRequested();
         GroupRuntime runtime = await DedicatedThreadContext.RunOnNewThreadAsync(
@@ -176,7 +177,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// <returns>The new leader. It differs from the target if another member won the election.</returns>
     /// <remarks>
     /// An attempt that does not succeed within an election timeout is repeated. The last attempt may still succeed after the call has failed with
-    /// <see cref="RaftNodeOptions.RequestTimeout"/>.
+    /// <see cref="MemberOptionsBase.RequestTimeout"/>.
     /// </remarks>
     /// <exception cref="RaftKvException">
     /// <see cref="RaftKvError.NotLeader"/>: this member is not the leader. <see cref="RaftKvError.InvalidTarget"/>: the target is this member or not
@@ -195,7 +196,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// <summary>Waits until this member knows a leader, and returns it.</summary>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.NoLeader"/>: no leader was known within <see cref="RaftNodeOptions.RequestTimeout"/>. It is also thrown if the node
+    /// <see cref="RaftKvError.NoLeader"/>: no leader was known within <see cref="MemberOptionsBase.RequestTimeout"/>. It is also thrown if the node
     /// stops first.
     /// </exception>
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
@@ -223,12 +224,12 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
         _runtime.StatusPublisher.LeaderTracker.WaitForChangeAsync(known, cancellationToken).ToApplication();
 
     /// <summary>
-    /// Announces that the process is shutting down. The node hands over its leadership and, with <see cref="RaftNodeOptions.Peers"/>, its voter role.
-    /// It is no longer ready, but serves requests until it is disposed. Call this on SIGTERM, before the application drains its requests.
+    /// Announces that the process is shutting down. The node hands over its leadership and, with <see cref="MemberOptionsBase.Peers"/>, its voter
+    /// role. It is no longer ready, but serves requests until it is disposed. Call this on SIGTERM, before the application drains its requests.
     /// </summary>
     /// <param name="gracePeriod">
     /// How long the process may still run, or <see cref="Timeout.InfiniteTimeSpan"/>. If the node's exit would cost the cluster its quorum and a
-    /// learner exists, <see cref="DisposeAsync"/> waits this long from now, even beyond <see cref="RaftNodeOptions.StopTimeout"/>. It also waits
+    /// learner exists, <see cref="DisposeAsync"/> waits this long from now, even beyond <see cref="MemberOptionsBase.StopTimeout"/>. It also waits
     /// while other members that have announced their shutdown need this one for their quorum. Only the first call sets the period.
     /// </param>
     /// <returns>Completes when the voter role has been handed over or cannot be, and at the latest when the grace period ends.</returns>
@@ -249,7 +250,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// writes what is queued for the disk, and closes connections and files.
     /// </summary>
     /// <remarks>
-    /// <see cref="RaftNodeOptions.StopTimeout"/> bounds the wait for requests and the transfer. Requests that are still in flight then fail with
+    /// <see cref="MemberOptionsBase.StopTimeout"/> bounds the wait for requests and the transfer. Requests that are still in flight then fail with
     /// their outcome. The data directory is unlocked once the node no longer uses the state machine. To close the state machine's files under that
     /// lock, use <see cref="StopAsync"/>.
     /// </remarks>

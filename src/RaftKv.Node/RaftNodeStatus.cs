@@ -19,7 +19,7 @@ public sealed class RaftNodeStatus
 
     /// <summary>
     /// The log format that the group writes. It never decreases. <see cref="LogFormat.Machine"/> is the newest format in which a command may be
-    /// proposed now (<see cref="RaftNodeOptions.FormatMax"/>).
+    /// proposed now (<see cref="NodeOptionsBase.FormatMax"/>).
     /// </summary>
     /// <value>Default 1.1.</value>
     public LogFormat ActiveFormat { get; init; } = LogFormat.First;

@@ -34,7 +34,7 @@ public sealed class MemoryCluster : IAsyncDisposable
     /// <summary>Starts a cluster, and returns when every member accepts requests.</summary>
     /// <param name="members">The number of voters, from 1 to 9.</param>
     /// <param name="leaseTime">
-    /// The clock for the expiry of leases and locks (<see cref="KeyValueStoreOptions.LeaseTimeProvider"/>). Default null, for the system clock.
+    /// The clock for the expiry of leases and locks (<see cref="StoreOptionsBase.LeaseTimeProvider"/>). Default null, for the system clock.
     /// </param>
     /// <param name="cancellationToken">Cancels the start.</param>
     public static Task<MemoryCluster> StartAsync(int members = 3, TimeProvider? leaseTime = null, CancellationToken cancellationToken = default) =>

@@ -29,7 +29,7 @@ namespace RaftKv;
 /// </summary>
 /// <remarks>
 /// A write returns after a quorum has it on disk and this member has applied it. Transient failures are retried until
-/// <see cref="KeyValueStoreOptions.RequestTimeout"/>, and a retried write is never applied twice. <see cref="IKeyValueStore"/> lists the exceptions.
+/// <see cref="MemberOptionsBase.RequestTimeout"/>, and a retried write is never applied twice. <see cref="IKeyValueStore"/> lists the exceptions.
 /// Canceling a write only cancels the wait, so the write may still be applied.
 /// </remarks>
 public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
@@ -70,7 +70,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public Task Completion => _completion.WithCurrentStatus();
 
     /// <summary>The maximum key size, in bytes.</summary>
-    /// <value><see cref="KeyValueStoreOptions.KeyBytesMax"/>.</value>
+    /// <value><see cref="StoreOptionsBase.KeyBytesMax"/>.</value>
     public int KeyBytesMax => _validator.KeyBytesMax;
 
     /// <summary>How this member divides its memory budget.</summary>
@@ -85,7 +85,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Small named values that are stored outside the key space, for libraries that build on the store.</summary>
     public StoreRecords Records => _components.Records;
 
-    /// <summary>The status of the cluster's backups, as known on this member. Null without <see cref="KeyValueStoreOptions.Backup"/>.</summary>
+    /// <summary>The status of the cluster's backups, as known on this member. Null without <see cref="StoreOptionsBase.Backup"/>.</summary>
     public BackupStatus? BackupStatus => _components.Backups?.Status;
 
     /// <summary>The administrative operations that <c>raftkv</c> and the console use.</summary>
@@ -184,7 +184,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// </summary>
     /// <param name="options">The settings of the store.</param>
     /// <remarks>
-    /// A request waits for the store to open. After <see cref="KeyValueStoreOptions.RequestTimeout"/>, it fails with
+    /// A request waits for the store to open. After <see cref="MemberOptionsBase.RequestTimeout"/>, it fails with
     /// <see cref="RaftKvError.NotOpen"/> and the reason, which is also in <see cref="KeyValueStoreStatus.Fault"/>. A watch waits without a timeout.
     /// </remarks>
     /// <exception cref="RaftKvException">The options are invalid. The message lists each error.</exception>
@@ -196,6 +196,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public static KeyValueStore Prepare(KeyValueStoreOptions options, bool opensOnDemand)
     {
         ArgumentNullException.ThrowIfNull(options);
+        options = options.Copy();
         string errors = string.Join(' ', options.Validate());
         if (errors.Length > 0)
             throw new RaftKvException(errors, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
@@ -621,7 +622,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <remarks>
     /// The backup begins with a checkpoint. Space that is freed during the backup is reclaimed after it. Once machine format 7 is active, the backup
     /// is compressed and holds only reachable data. You can still open it as a store's file: <see cref="Storage.Mvcc.MvccStore.Open"/> converts it.
-    /// The backup is encrypted if <see cref="KeyValueStoreOptions.BackupEncryptionKey"/> is set.
+    /// The backup is encrypted if <see cref="StoreOptionsBase.BackupEncryptionKey"/> is set.
     /// </remarks>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.Busy"/>, the store was replaced by another member's snapshot during the backup. Take the backup again.
@@ -652,7 +653,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Waits until this member knows the leader, and returns it.</summary>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RaftKvException">
-    /// No leader was known within <see cref="KeyValueStoreOptions.RequestTimeout"/> (<see cref="RaftKvError.NoLeader"/>), or the member has stopped.
+    /// No leader was known within <see cref="MemberOptionsBase.RequestTimeout"/> (<see cref="RaftKvError.NoLeader"/>), or the member has stopped.
     /// </exception>
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
         _node.WaitForLeaderAsync(cancellationToken).ToApplication();
@@ -689,7 +690,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// be opened again.
     /// </summary>
     /// <remarks>
-    /// A leader with <see cref="KeyValueStoreOptions.Backup"/> first saves a last backup, for at most half of the stop timeout. Afterwards every
+    /// A leader with <see cref="StoreOptionsBase.Backup"/> first saves a last backup, for at most half of the stop timeout. Afterwards every
     /// request fails with <see cref="RaftKvError.Stopped"/>, including serializable reads. Watches end with <see cref="ObjectDisposedException"/>.
     /// </remarks>
     public ValueTask DisposeAsync() => _closingSignal.WaitAfterAsync(new ValueTask(_components.CloseAsync())).ToApplication();

@@ -36,7 +36,7 @@ public sealed record RestoreOptions
     [Setting(CommandLineFlag = "restore-history", HelpText = "which cluster to restore, if the folder has backups of several")]
     public string? History { get; set; }
 
-    /// <summary>A key for the backups, in addition to the restored member's <see cref="KeyValueStoreOptions.BackupEncryptionKey"/>.</summary>
+    /// <summary>A key for the backups, in addition to the restored member's <see cref="StoreOptionsBase.BackupEncryptionKey"/>.</summary>
     /// <value>Default null. Set it for <see cref="BackupReport"/>, or if the new cluster does not use the key of the old one.</value>
     public string? EncryptionKey { get; set; }
 

@@ -9,7 +9,7 @@ namespace RaftKv;
 /// <summary>A state in the backups that <see cref="BackupOptions"/> saved. Use it to create the data directories of a new cluster.</summary>
 /// <remarks>
 /// The methods block on the disk and the target, and retry a failing request for five minutes.
-/// To restore automatically during bootstrap, use <see cref="KeyValueStoreOptions.Restore"/>.
+/// To restore automatically during bootstrap, use <see cref="StoreOptionsBase.Restore"/>.
 /// </remarks>
 public sealed class RestorePoint
 {

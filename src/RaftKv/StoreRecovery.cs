@@ -99,7 +99,7 @@ public static class StoreRecovery
     /// <c>--bump-revision</c> with <c>--mark-compacted</c>.
     /// </param>
     /// <param name="allowPlainFile">
-    /// Whether the backup may be unencrypted although <see cref="KeyValueStoreOptions.BackupEncryptionKey"/> is set. Such a file could be forged.
+    /// Whether the backup may be unencrypted although <see cref="StoreOptionsBase.BackupEncryptionKey"/> is set. Such a file could be forged.
     /// </param>
     /// <returns>The revision at which the member starts.</returns>
     /// <remarks>If the call is interrupted, repeat it. The member cannot be opened until a call has completed.</remarks>
@@ -163,7 +163,7 @@ public static class StoreRecovery
     /// </param>
     /// <remarks>
     /// If the call is interrupted, repeat it. The member cannot be opened until a call has completed. All acknowledged writes are available as soon
-    /// as a quorum of the members is running. The member starts with the newest format. If <see cref="KeyValueStoreOptions.ActivatesFormats"/> is
+    /// as a quorum of the members is running. The member starts with the newest format. If <see cref="MemberOptionsBase.ActivatesFormats"/> is
     /// off, it starts with the format of RaftKv 0.2, in which values are not packed.
     /// </remarks>
     /// <exception cref="RaftKvException">

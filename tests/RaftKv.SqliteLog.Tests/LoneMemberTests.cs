@@ -10,7 +10,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.SqliteLog.Tests;
 
-/// <summary>Source: <see cref="KeyValueStoreOptions.OpenLog"/>, with one member.</summary>
+/// <summary>Source: <see cref="MemberOptionsBase.OpenLog"/>, with one member.</summary>
 public sealed class LoneMemberTests : IDisposable
 {
     private static readonly Func<string, ILogStore> Sqlite = folder => new SqliteLogStore(folder);

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Configuration;
 using RaftKv.Node;
 using RaftKv.Raft;
 using RaftKv.Samples.Cluster.Processes;
+using RaftKv.Storage.Mvcc;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
@@ -111,6 +112,33 @@ public sealed class ConfigurationTests
         Assert.Equal("v", (await stores[2].GetAsync("k"))?.ValueText);
         Assert.Equal(new NodeId(3), stores[2].Status.NodeId);
         await Task.WhenAll(stores.Select(store => store.DisposeAsync().AsTask()));
+    }
+
+    [Fact]
+    public async Task A_store_ignores_later_changes_of_its_options()
+    {
+        using TemporaryFolder folder = new();
+        KeyValueStoreOptions options = new() { DataDirectory = Path.Combine(folder.Path, "first") };
+        await using KeyValueStore store = KeyValueStore.Prepare(options);
+
+        options.DataDirectory = Path.Combine(folder.Path, "second");
+        await store.StartAsync();
+
+        Assert.Equal(["first"], Directory.GetDirectories(folder.Path).Select(Path.GetFileName));
+    }
+
+    [Fact]
+    public async Task A_node_and_a_host_ignore_later_changes_of_their_options()
+    {
+        using TemporaryFolder folder = new();
+        RaftNodeOptions options = new() { DataDirectory = Path.Combine(folder.Path, "node") };
+        await using RaftNode node = await RaftNode.StartAsync(options, static directory => new KeyValueStateMachine(directory, new MvccOptions()));
+
+        (options.DataDirectory, options.NodeId) = (Path.Combine(folder.Path, "host"), new NodeId(2));
+        await using NodeHost host = await NodeHost.OpenAsync(options);
+        options.NodeId = new NodeId(3);
+
+        Assert.Equal((new NodeId(1), new NodeId(2)), (node.NodeId, host.NodeId));
     }
 
     private static KeyValueStoreOptions Bind(string json) =>

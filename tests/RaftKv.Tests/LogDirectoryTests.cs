@@ -3,7 +3,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
 
-/// <summary>Source: <see cref="KeyValueStoreOptions.LogDirectory"/>.</summary>
+/// <summary>Source: <see cref="MemberOptionsBase.LogDirectory"/>.</summary>
 public sealed class LogDirectoryTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();

@@ -13,11 +13,7 @@ public sealed class PublicSurfaceTests
     {
         const BindingFlags declared =
             BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Static | BindingFlags.Instance | BindingFlags.DeclaredOnly;
-        Type[] types =
-        [
-            .. Repository.Files("src/", ".csproj").SelectMany(project => Assembly.Load(Path.GetFileNameWithoutExtension(project)).GetExportedTypes())
-                .Where(type => !type.Namespace!.StartsWith("OrleansCodeGen", StringComparison.Ordinal)),
-        ];
+        Type[] types = [.. Repository.ExportedTypes()];
 
         Assert.NotEmpty(types);
         Offenders.None(

@@ -35,6 +35,8 @@ public sealed partial class ReleasedManualTests
         ];
         HashSet<(string, string)> current =
             DeclaredNames(Repository.Files("src/", "PublicAPI.Shipped.txt", "PublicAPI.Unshipped.txt").Select(Repository.Read));
+        // Those files list an inherited property only under its base class.
+        current.UnionWith(Repository.ExportedTypes().SelectMany(type => type.GetProperties().Select(property => (type.Name, property.Name))));
 
         Assert.True(documented.Length > 500, $"The manual shows only {documented.Length} public names.");
         Offenders.None(documented.Where(name => !current.Contains(name) && !AnnouncedNames.Contains(name.Name))

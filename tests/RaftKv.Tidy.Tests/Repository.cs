@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Reflection;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
 
@@ -22,6 +23,11 @@ internal static class Repository
     /// <summary>Parses a C# file, once for all tests.</summary>
     public static SyntaxTree Parse(string file) =>
         Trees.GetOrAdd(file, new Lazy<SyntaxTree>(() => CSharpSyntaxTree.ParseText(Read(file), path: file))).Value;
+
+    /// <summary>The public types of the compiled projects in src, without those that Orleans generates.</summary>
+    public static IEnumerable<Type> ExportedTypes() => Files("src/", ".csproj")
+        .SelectMany(project => Assembly.Load(Path.GetFileNameWithoutExtension(project)).GetExportedTypes())
+        .Where(type => !type.Namespace!.StartsWith("OrleansCodeGen", StringComparison.Ordinal));
 
     private static string FindRoot()
     {

@@ -15,6 +15,7 @@ internal static class NodeOptionsConverter
         RaftKvOptions sharedOptions = OptionsPropertyTable<HostedNodeOptions>.CopyMatchingOptionsTo(options, new RaftKvOptions
         {
             SectionPath = HostedNodeOptions.SectionName,
+            SectionParser = options.SectionParser,
             // A separate folder keeps a node from opening the files of a former store with the same cluster name.
             DefaultDirectoryParent = Path.Combine("data", "nodes"),
         });

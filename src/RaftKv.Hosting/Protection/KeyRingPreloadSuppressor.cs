@@ -14,7 +14,7 @@ internal sealed class KeyRingPreloadSuppressor : IKeyRingProvider
     /// <summary>
     /// Gives the framework's preloading service a stub key ring provider. Removing the service would not work, because authentication and sessions
     /// each add it again. If a future version has a different constructor, the service stays unchanged, and startup waits for at most
-    /// <see cref="RaftKvOptions.RequestTimeout"/>.
+    /// <see cref="MemberOptionsBase.RequestTimeout"/>.
     /// </summary>
     public static void DisablePreload(IServiceCollection services)
     {

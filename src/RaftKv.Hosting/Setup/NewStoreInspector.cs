@@ -49,6 +49,7 @@ internal sealed class NewStoreInspector(IServiceProvider provider, RaftKvOptions
     // The first member of a cluster that grows has nobody to join through, and usually has the default ID.
     private string? FindReasonToExpectMembers() =>
         IsBlank(nameof(options.Peers), options.Peers) ? $"{_prefix}Peers is blank"
+        : options.SectionParser.BlankListReason is { } boundListReason ? boundListReason
         : IsBlank(nameof(options.Members), options.Members) ? $"{_prefix}Members is blank"
         : IsBlank(nameof(options.JoinThrough), options.JoinThrough) && options.NodeId > 1 ? $"{_prefix}JoinThrough is blank"
         : RunsInPod && _environment?.IsDevelopment() != true ? "the application runs in a Kubernetes pod"

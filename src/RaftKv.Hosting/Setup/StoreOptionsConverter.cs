@@ -15,7 +15,7 @@ namespace RaftKv.Hosting.Setup;
 /// <param name="hostName">This machine's host name.</param>
 internal sealed class StoreOptionsConverter(RaftKvOptions options, string contentRoot, string hostName)
 {
-    private readonly List<string> _errors = [.. options.ParseErrors];
+    private readonly List<string> _errors = [.. options.ParseErrors, .. options.SectionParser.Errors];
 
     /// <summary>Returns one message for each invalid setting. Each message includes the configuration key.</summary>
     public IReadOnlyList<string> FindErrors() => FindErrors(static storeOptions => storeOptions.FindMistakes(), OptionsReader.ValidKeys);

@@ -51,7 +51,7 @@ internal sealed class NodeDriverOptions
     /// <value>Default 0, for manual membership.</value>
     public int Voters { get; init; }
 
-    /// <inheritdoc cref="RaftNodeOptions.Zone"/>
+    /// <inheritdoc cref="MemberOptionsBase.Zone"/>
     public string? Zone { get; init; }
 
     /// <summary>Identifies this run of the member. Must match the core's.</summary>

@@ -8,7 +8,7 @@ namespace RaftKv.Node;
 /// <param name="format">The state machine format that is active at that position.</param>
 public readonly struct Command(LogPosition position, ReadOnlyMemory<byte> payload, int format = 1)
 {
-    /// <summary>The longest payload that a cluster can be set up for (<see cref="RaftNodeOptions.PayloadBytesMax"/>).</summary>
+    /// <summary>The longest payload that a cluster can be set up for (<see cref="NodeOptionsBase.PayloadBytesMax"/>).</summary>
     internal const int ConfigurablePayloadBytesMax = 64 * 1024 * 1024;
 
     /// <summary>The command's term and index in the log.</summary>

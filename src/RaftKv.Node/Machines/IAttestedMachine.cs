@@ -6,7 +6,7 @@ namespace RaftKv.Node;
 /// </summary>
 /// <remarks>
 /// The leader requests each slice with a log entry, so all members hash the same slice at the same position. The state machine decides where the next
-/// slice begins. After the last slice, the comparison starts again (<see cref="RaftNodeOptions.AttestationInterval"/>). Hash the stored data: a
+/// slice begins. After the last slice, the comparison starts again (<see cref="MemberOptionsBase.AttestationInterval"/>). Hash the stored data: a
 /// digest that is only updated with each command does not detect later corruption.
 /// </remarks>
 public interface IAttestedMachine : IStateMachine

@@ -2,7 +2,7 @@ namespace RaftKv.Node;
 
 /// <summary>
 /// A state machine that supports snapshots, so that a member that is far behind receives the state instead of the log. This bounds the log
-/// (<see cref="RaftNodeOptions.LogBytesKeptMax"/>). Without snapshots, entries are kept for as long as any member lacks them.
+/// (<see cref="MemberOptionsBase.LogBytesKeptMax"/>). Without snapshots, entries are kept for as long as any member lacks them.
 /// </summary>
 public interface ISnapshotMachine : IStateMachine
 {

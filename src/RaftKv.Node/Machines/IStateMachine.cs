@@ -35,7 +35,7 @@ public interface IStateMachine
     /// </summary>
     /// <value>
     /// Bytes; 0 if a checkpoint writes only what has changed. Default null, for which the host assumes a quarter of
-    /// <see cref="RaftNodeOptions.LogSegmentBytes"/>.
+    /// <see cref="MemberOptionsBase.LogSegmentBytes"/>.
     /// </value>
     long? LastCheckpointBytes => null;
 

@@ -34,7 +34,7 @@ internal sealed class CustomLogStoreHandle : IDisposable
     /// <summary>Opens the store. No log is changed.</summary>
     /// <param name="dataDirectory">The data directory.</param>
     /// <param name="identity">The data directory's identity, or null if it has none yet.</param>
-    /// <param name="options">The options, with <see cref="RaftNodeOptions.OpenLog"/> set.</param>
+    /// <param name="options">The options, with <see cref="MemberOptionsBase.OpenLog"/> set.</param>
     /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
     public static CustomLogStoreHandle Open(IStorageDirectory dataDirectory, NodeIdentity? identity, RaftNodeOptions options)
     {

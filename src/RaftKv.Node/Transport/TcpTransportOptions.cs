@@ -52,11 +52,11 @@ internal sealed class TcpTransportOptions
     /// <value>Default null: no TLS. All members must agree on it.</value>
     public ICertificateSource? Certificates { get; init; }
 
-    /// <summary>The secret that both sides of every connection must prove; see <see cref="RaftNodeOptions.SharedSecret"/>.</summary>
+    /// <summary>The secret that both sides of every connection must prove; see <see cref="MemberOptionsBase.SharedSecret"/>.</summary>
     /// <value>Default null: none. All members must agree on it.</value>
     public string? SharedSecret { get; init; }
 
-    /// <inheritdoc cref="RaftNodeOptions.PreviousSharedSecret"/>
+    /// <inheritdoc cref="MemberOptionsBase.PreviousSharedSecret"/>
     public string? PreviousSharedSecret { get; init; }
 
     /// <summary>Additional sockets that are already listening. The transport closes them.</summary>
@@ -71,7 +71,7 @@ internal sealed class TcpTransportOptions
     /// <summary>The port of <see cref="Listener"/>; 0 without one.</summary>
     internal int ListenPort => (Listener?.LocalEndPoint as IPEndPoint)?.Port ?? 0;
 
-    /// <inheritdoc cref="RaftNodeOptions.AlternativeAddresses"/>
+    /// <inheritdoc cref="MemberOptionsBase.AlternativeAddresses"/>
     internal Func<EndPoint, IEnumerable<EndPoint>>? GetAlternativeAddresses { get; init; }
 
     /// <summary>How long an on-demand connection stays open without a message.</summary>

@@ -78,7 +78,7 @@ internal sealed class RestoredCluster : IDisposable
         return new RestoredCluster(clusterId, ReadAllFiles(disk), new ExpectedStateLedger(disk.ReadFile(StoreFilePath)), previousEnvironment, random);
     }
 
-    /// <summary>Restores as <see cref="KeyValueStoreOptions.Restore"/> does, with a power failure in the middle.</summary>
+    /// <summary>Restores as <see cref="StoreOptionsBase.Restore"/> does, with a power failure in the middle.</summary>
     public void RestoreAtBootstrap(RestoreOptions restoreOptions, SplittableRandom random)
     {
         Task StartRestore() => new BootstrapRestoreRunner(Node.Requests!, Machine, new KeyValueStoreOptions

@@ -12,9 +12,9 @@ internal enum StoreFeatures
     /// <summary>The memory budget allows one large response for each batch, and requests time out early.</summary>
     TightMemoryBudget = 2,
 
-    /// <summary><see cref="KeyValueStoreOptions.HistoryBytesMax"/> is a few kilobytes.</summary>
+    /// <summary><see cref="StoreOptionsBase.HistoryBytesMax"/> is a few kilobytes.</summary>
     BoundedHistory = 4,
 
-    /// <summary>Two members in three keep their log in a log store, as with <see cref="KeyValueStoreOptions.OpenLog"/>.</summary>
+    /// <summary>Two members in three keep their log in a log store, as with <see cref="MemberOptionsBase.OpenLog"/>.</summary>
     LogStores = 8,
 }

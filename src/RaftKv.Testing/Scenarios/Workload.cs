@@ -22,11 +22,11 @@ public abstract class Workload
     /// <value>Microseconds.</value>
     protected long NowMicros => Runner.Cluster.NowMicros;
 
-    /// <summary>The oldest command format that the state machine supports, like <see cref="RaftNodeOptions.FormatMin"/> in production.</summary>
+    /// <summary>The oldest command format that the state machine supports, like <see cref="NodeOptionsBase.FormatMin"/> in production.</summary>
     /// <value>1 to 65,535; default 1.</value>
     protected virtual int FormatMin => 1;
 
-    /// <summary>The newest command format that the state machine supports, like <see cref="RaftNodeOptions.FormatMax"/> in production.</summary>
+    /// <summary>The newest command format that the state machine supports, like <see cref="NodeOptionsBase.FormatMax"/> in production.</summary>
     /// <value>At least <see cref="FormatMin"/>, which is the default.</value>
     /// <remarks>Scenarios upgrade members from the oldest format to the newest. <see cref="Command.Format"/> is always within this range.</remarks>
     protected virtual int FormatMax => FormatMin;

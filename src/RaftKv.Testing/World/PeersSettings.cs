@@ -3,14 +3,14 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.World;
 
-/// <summary>How a simulated cluster with <see cref="Node.RaftNodeOptions.Peers"/> is deployed.</summary>
+/// <summary>How a simulated cluster with <see cref="MemberOptionsBase.Peers"/> is deployed.</summary>
 /// <remarks>As text, it is the number of voters followed by any of <c>listed nat moves ordinals zones=abc</c>.</remarks>
 internal sealed record PeersSettings(int Voters)
 {
-    /// <summary><see cref="Node.RaftNodeOptions.ReplaceVoterAfter"/>. It is shorter than the default, so that short runs reach it.</summary>
+    /// <summary><see cref="MemberOptionsBase.ReplaceVoterAfter"/>. It is shorter than the default, so that short runs reach it.</summary>
     public const int ReplaceTicks = 30;
 
-    /// <summary><see cref="Node.RaftNodeOptions.RemoveMemberAfter"/>, shortened for the same reason.</summary>
+    /// <summary><see cref="MemberOptionsBase.RemoveMemberAfter"/>, shortened for the same reason.</summary>
     public const int RemoveTicks = 80;
 
     private const string ZonesPrefix = "zones=";

@@ -89,7 +89,7 @@ internal sealed class SimulatedClusterOptions
     /// <summary>If set, the members find each other by discovery, and <see cref="Members"/> is the number of initial replicas.</summary>
     internal PeersSettings? Peers { get; init; }
 
-    /// <inheritdoc cref="RaftNodeOptions.LeaseReads"/>
+    /// <inheritdoc cref="MemberOptionsBase.LeaseReads"/>
     internal bool LeaseReads { get; init; }
 
     /// <summary>Whether two members in three keep their log in a <see cref="SimulatedLogStore"/>.</summary>

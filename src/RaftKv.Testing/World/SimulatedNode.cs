@@ -48,7 +48,7 @@ internal sealed class SimulatedNode : ISimulatedNetworkMember
     /// <summary>Whether a scenario has started this node to be a witness. Clients do not use it, and it has no state to compare.</summary>
     internal bool IsWitness { get; set; }
 
-    /// <summary>The member's <see cref="RaftNodeOptions.LogDirectory"/> from its next start on: an existing folder of its disk, or null.</summary>
+    /// <summary>The member's <see cref="MemberOptionsBase.LogDirectory"/> from its next start on: an existing folder of its disk, or null.</summary>
     internal string? LogDirectory { get; set; }
 
     /// <inheritdoc cref="INodeTestHooks.IgnoresDataGaps"/>

@@ -130,7 +130,7 @@ internal sealed class StoreDiagnostics
         };
     }
 
-    /// <summary>Adds certificates to monitor for expiry, in addition to <see cref="KeyValueStoreOptions.Certificates"/>.</summary>
+    /// <summary>Adds certificates to monitor for expiry, in addition to <see cref="MemberOptionsBase.Certificates"/>.</summary>
     /// <param name="purpose">Who the certificates are presented to, such as "clients". A later call with the same purpose replaces this one.</param>
     /// <param name="current">Returns the certificates in use. It is called on any thread, each time diagnostic data is collected.</param>
     public void AddCertificates(string purpose, Func<X509Certificate2Collection> current)

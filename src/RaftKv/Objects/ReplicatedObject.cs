@@ -9,7 +9,7 @@ namespace RaftKv.Objects;
 /// <typeparam name="TState">The state. Its constructor creates the initial state.</typeparam>
 /// <remarks>
 /// A call that fails throws <see cref="RaftKvException"/>, whose <see cref="RaftKvException.Outcome"/> reports whether the command took effect. A
-/// call waits for at most about twice <see cref="KeyValueStoreOptions.RequestTimeout"/>, plus the time of its own <c>Apply</c>. A canceled command
+/// call waits for at most about twice <see cref="MemberOptionsBase.RequestTimeout"/>, plus the time of its own <c>Apply</c>. A canceled command
 /// may still be applied.
 /// </remarks>
 public sealed class ReplicatedObject<TState> : IDisposable

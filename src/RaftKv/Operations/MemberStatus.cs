@@ -12,7 +12,7 @@ public sealed record MemberStatus
     /// <summary>The member's ID.</summary>
     public required long Member { get; init; }
 
-    /// <inheritdoc cref="KeyValueStoreOptions.Zone"/>
+    /// <inheritdoc cref="MemberOptionsBase.Zone"/>
     public string? Zone { get; init; }
 
     /// <inheritdoc cref="KeyValueStoreStatus.Role"/>

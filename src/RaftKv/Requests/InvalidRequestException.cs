@@ -6,13 +6,13 @@ public enum RequestError
     /// <summary>A key is empty, or the prefix of a delete is.</summary>
     KeyEmpty = 1,
 
-    /// <summary>A key is longer than <see cref="KeyValueStoreOptions.KeyBytesMax"/>.</summary>
+    /// <summary>A key is longer than <see cref="StoreOptionsBase.KeyBytesMax"/>.</summary>
     KeyTooLong = 2,
 
-    /// <summary>The request is larger than <see cref="KeyValueStoreOptions.RequestBytesMax"/>.</summary>
+    /// <summary>The request is larger than <see cref="StoreOptionsBase.RequestBytesMax"/>.</summary>
     RequestTooLarge = 3,
 
-    /// <summary>A transaction has more operations than <see cref="KeyValueStoreOptions.TransactionOperationsMax"/> allows.</summary>
+    /// <summary>A transaction has more operations than <see cref="StoreOptionsBase.TransactionOperationsMax"/> allows.</summary>
     TooManyOperations = 4,
 
     /// <summary>A transaction could write one key twice.</summary>

@@ -8,7 +8,7 @@ namespace RaftKv;
 /// <remarks>The bytes are a copy, so they stay valid and unchanged for the lifetime of this object.</remarks>
 public sealed class KeyValue
 {
-    /// <summary>The key, 1 byte up to <see cref="KeyValueStoreOptions.KeyBytesMax"/>.</summary>
+    /// <summary>The key, 1 byte up to <see cref="StoreOptionsBase.KeyBytesMax"/>.</summary>
     public required ReadOnlyMemory<byte> Key { get; init; }
 
     /// <summary>The value. It may be empty, and is always empty if only keys were requested.</summary>

@@ -15,7 +15,7 @@ public sealed record StoreAlarm
 
     /// <summary>
     /// Whether the alarm is cleared automatically when its cause is gone. It is false for an alarm that was raised manually, or with
-    /// <see cref="KeyValueStoreOptions.AlarmsStay"/>.
+    /// <see cref="StoreOptionsBase.AlarmsStay"/>.
     /// </summary>
     public required bool EndsByItself { get; init; }
 }

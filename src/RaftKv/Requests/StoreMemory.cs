@@ -1,6 +1,6 @@
 namespace RaftKv;
 
-/// <summary>How a member divides its memory budget (<see cref="KeyValueStoreOptions.MemoryBudgetBytes"/>). All sizes are in bytes.</summary>
+/// <summary>How a member divides its memory budget (<see cref="StoreOptionsBase.MemoryBudgetBytes"/>). All sizes are in bytes.</summary>
 public sealed class StoreMemory
 {
     internal StoreMemory()

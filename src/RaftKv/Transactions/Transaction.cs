@@ -6,7 +6,7 @@ namespace RaftKv.Transactions;
 /// </summary>
 /// <remarks>
 /// A transaction is immutable, so each fluent call returns a new one. It is validated when it is sent: it must not write the same key twice, and
-/// <see cref="KeyValueStoreOptions.TransactionOperationsMax"/> limits its size. If a transaction writes and its response would exceed 32 MiB, it
+/// <see cref="StoreOptionsBase.TransactionOperationsMax"/> limits its size. If a transaction writes and its response would exceed 32 MiB, it
 /// changes nothing and fails with <see cref="RaftKvError.AnswerTooLarge"/>. Each returned pair counts as its key and value plus 64 bytes.
 /// </remarks>
 /// <example><c>Transaction.When(Compare.Version("k").Equal(0)).Then(Operation.Put("k", "v")).Else(Operation.Get("k"))</c></example>

@@ -70,6 +70,21 @@ public sealed class SecondStoreTests : IDisposable
     }
 
     [Theory]
+    [InlineData("Peers", "", "Own:Peers is blank")]
+    [InlineData("RequestTimeout", "5", "Own:RequestTimeout is '5', but must be a duration")]
+    public async Task Hosted_options_from_the_standard_binder_are_refused_too(string name, string value, string message)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = _folder.Path });
+        builder.Configuration[$"Own:{name}"] = value;
+        builder.AddRaftKv(builder.Configuration.GetSection("Own").Bind);
+        using IHost host = builder.Build();
+
+        Exception refusal = await Assert.ThrowsAnyAsync<Exception>(() => host.Services.GetRequiredService<KeyValueStore>().StartAsync());
+
+        Assert.Contains(message, refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
     [InlineData("RaftKv:Voters=1", "RaftKv:ClusterId=shop", "raftkv-1")]
     [InlineData("RaftKv:Voters=1", "RaftKv:NodeId=2", "raftkv-1")]
     [InlineData("RaftNode:ClusterId=bank", "RaftNode:ClusterId=shop", "bank-1")]

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="RaftNodeOptions.MemoryBytesMax"/>: one budget for all groups, peers and parts of a host.</summary>
+/// <summary>Source: <see cref="MemberOptionsBase.MemoryBytesMax"/>: one budget for all groups, peers and parts of a host.</summary>
 public sealed class MemoryTests
 {
     private const string Cluster = "memory";

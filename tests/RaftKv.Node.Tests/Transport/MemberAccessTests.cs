@@ -51,7 +51,7 @@ public sealed class MemberAccessTests
     public void A_secret_or_certificates_or_the_option_allows_other_machines(string setting)
     {
         RaftNodeOptions allowed = Options(setting);
-        typeof(RaftNodeOptions).GetProperty(nameof(allowed.AllowsUnauthenticatedMembers))!.SetValue(allowed, true);
+        allowed.AllowsUnauthenticatedMembers = true;
 
         Assert.Empty(Options(setting, Secret).FindMistakes());
         Assert.Empty(Options(setting, FromReadme, certificates: new Source()).FindMistakes());

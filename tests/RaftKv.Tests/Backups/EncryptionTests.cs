@@ -3,7 +3,7 @@ using System.Text;
 
 namespace RaftKv.Tests.Backups;
 
-/// <summary>Saving and restoring with <see cref="KeyValueStoreOptions.BackupEncryptionKey"/>.</summary>
+/// <summary>Saving and restoring with <see cref="StoreOptionsBase.BackupEncryptionKey"/>.</summary>
 public sealed class EncryptionTests : IAsyncDisposable
 {
     private const string Old = "the old key of the backups in these tests";

@@ -4,7 +4,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Housekeeping;
 
-/// <summary><see cref="KeyValueStoreOptions.HistoryTimeMax"/> holds although no process runs for that long.</summary>
+/// <summary><see cref="StoreOptionsBase.HistoryTimeMax"/> holds although no process runs for that long.</summary>
 public sealed class HistoryAgeTests
 {
     private const long Second = 1_000_000;

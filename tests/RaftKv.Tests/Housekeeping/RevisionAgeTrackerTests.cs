@@ -2,7 +2,7 @@ using RaftKv.Housekeeping;
 
 namespace RaftKv.Tests.Housekeeping;
 
-/// <summary>Source: <see cref="KeyValueStoreOptions.HistoryTimeMax"/>.</summary>
+/// <summary>Source: <see cref="StoreOptionsBase.HistoryTimeMax"/>.</summary>
 public sealed class RevisionAgeTrackerTests
 {
     [Fact]

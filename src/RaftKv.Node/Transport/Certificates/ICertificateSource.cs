@@ -20,7 +20,7 @@ public interface ICertificateSource
 
     /// <summary>
     /// Whether any certificate is accepted, regardless of its issuer. Connections are then encrypted, but any client can act as a member. Beyond
-    /// loopback, that needs <see cref="RaftNodeOptions.AllowsUnauthenticatedMembers"/> or a shared secret.
+    /// loopback, that needs <see cref="MemberOptionsBase.AllowsUnauthenticatedMembers"/> or a shared secret.
     /// </summary>
     bool TrustsAnybody => false;
 
@@ -29,6 +29,6 @@ public interface ICertificateSource
     bool RequiresTlsTo(EndPoint address) => true;
 
     /// <summary>Whether connections without TLS are rejected at an address on which this member listens.</summary>
-    /// <remarks>Beyond loopback, false needs <see cref="RaftNodeOptions.AllowsUnauthenticatedMembers"/>.</remarks>
+    /// <remarks>Beyond loopback, false needs <see cref="MemberOptionsBase.AllowsUnauthenticatedMembers"/>.</remarks>
     bool RequiresTlsAt(EndPoint listener) => true;
 }

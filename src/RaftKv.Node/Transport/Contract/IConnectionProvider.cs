@@ -3,8 +3,8 @@ using System.Net;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Provides duplex streams between members instead of TCP (<see cref="RaftNodeOptions.Connections"/>). The member handles everything else over them:
-/// authentication, TLS, joining, discovery, repair and snapshots.
+/// Provides duplex streams between members instead of TCP (<see cref="MemberOptionsBase.Connections"/>). The member handles everything else over
+/// them: authentication, TLS, joining, discovery, repair and snapshots.
 /// </summary>
 /// <remarks>
 /// Both methods and the streams are called on the thread pool. An exception closes one connection and is logged, and a call that hangs is abandoned.

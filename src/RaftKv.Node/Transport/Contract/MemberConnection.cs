@@ -14,6 +14,6 @@ public sealed class MemberConnection(Stream stream)
     public EndPoint? RemoteAddress { get; init; }
 
     /// <summary>The address at which the other side can dial this member.</summary>
-    /// <value>Default null. Needed with <see cref="RaftNodeOptions.Peers"/> unless <see cref="RaftNodeOptions.Address"/> is set.</value>
+    /// <value>Default null. Needed with <see cref="MemberOptionsBase.Peers"/> unless <see cref="RaftNodeOptions.Address"/> is set.</value>
     public EndPoint? OwnAddress { get; init; }
 }

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The arguments for opening a custom transport (<see cref="RaftNodeOptions.OpenTransport"/>).</summary>
+/// <summary>The arguments for opening a custom transport (<see cref="MemberOptionsBase.OpenTransport"/>).</summary>
 public sealed class TransportSetup
 {
     /// <summary>This member's ID.</summary>
