@@ -183,17 +183,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// Creates a store without opening it, for example to register it with dependency injection. Call <see cref="StartAsync"/> to open it.
     /// </summary>
     /// <param name="options">The settings of the store.</param>
+    /// <param name="opensOnDemand">Whether the first request opens the store if <see cref="StartAsync"/> has not been called.</param>
     /// <remarks>
     /// A request waits for the store to open. After <see cref="MemberOptionsBase.RequestTimeout"/>, it fails with
     /// <see cref="RaftKvError.NotOpen"/> and the reason, which is also in <see cref="KeyValueStoreStatus.Fault"/>. A watch waits without a timeout.
     /// </remarks>
     /// <exception cref="RaftKvException">The options are invalid. The message lists each error.</exception>
-    public static KeyValueStore Prepare(KeyValueStoreOptions options) => Prepare(options, opensOnDemand: false);
-
-    /// <inheritdoc cref="Prepare(KeyValueStoreOptions)"/>
-    /// <param name="options">The settings of the store.</param>
-    /// <param name="opensOnDemand">Whether the first request opens the store if <see cref="StartAsync"/> has not been called.</param>
-    public static KeyValueStore Prepare(KeyValueStoreOptions options, bool opensOnDemand)
+    public static KeyValueStore Prepare(KeyValueStoreOptions options, bool opensOnDemand = false)
     {
         ArgumentNullException.ThrowIfNull(options);
         options = options.Copy();
@@ -205,7 +201,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         return new KeyValueStore(new StoreComponents(node, machine, options) { WritesCheckpointOnClose = true }, options);
     }
 
-    /// <summary>Opens a store that <see cref="Prepare(KeyValueStoreOptions)"/> created. Does nothing if the store is already open.</summary>
+    /// <summary>Opens a store that <see cref="Prepare"/> created. Does nothing if the store is already open.</summary>
     /// <param name="cancellationToken">Cancels opening.</param>
     /// <exception cref="RaftKvException">The store cannot be opened. The message gives the reason, and you can call the method again.</exception>
     [AsyncMethodBuilder(typeof(ApplicationTaskBuilder))]
@@ -493,7 +489,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     }
 
     /// <summary>Opens a set of watches that one task can follow together. With <see cref="WatchAsync"/>, each watch needs its own task.</summary>
-    /// <exception cref="RaftKvException">The store is not open yet (<see cref="Prepare(KeyValueStoreOptions)"/>).</exception>
+    /// <exception cref="RaftKvException">The store is not open yet (<see cref="Prepare"/>).</exception>
     public WatchSet OpenWatches() => _node.IsOpen
         ? new WatchSet(Watches, _validator, _machine.RevisionSignal, _node.Time, _machine.WaiterTaskOptions)
         : throw _node.Status.StopReason!;

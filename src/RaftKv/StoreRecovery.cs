@@ -64,19 +64,12 @@ public static class StoreRecovery
     /// <summary>Turns a surviving member into a new single-member cluster. Use this overload if the member has a separate log directory.</summary>
     /// <param name="options">The member's options. Only the locations of the data and the log are used.</param>
     /// <param name="newClusterId">The name of the new cluster. It must differ from the old name.</param>
-    /// <inheritdoc cref="ForceNewCluster(string, string)"/>
-    public static ForcedCluster ForceNewCluster(KeyValueStoreOptions options, string newClusterId) =>
-        ForceNewCluster(options, newClusterId, acceptDamage: false);
-
-    /// <summary>Turns a surviving member into a new single-member cluster, optionally although some of its current data is damaged.</summary>
-    /// <param name="options">The member's options. Only the locations of the data and the log are used.</param>
-    /// <param name="newClusterId">The name of the new cluster. It must differ from the old name.</param>
     /// <param name="acceptDamage">
     /// Whether to continue although some current keys cannot be read, like <c>--accept-damage</c>. They stay unreadable, so run <c>raftkv salvage</c>
     /// afterward. The call still refuses if the log cannot be applied.
     /// </param>
     /// <inheritdoc cref="ForceNewCluster(string, string)"/>
-    public static ForcedCluster ForceNewCluster(KeyValueStoreOptions options, string newClusterId, bool acceptDamage)
+    public static ForcedCluster ForceNewCluster(KeyValueStoreOptions options, string newClusterId, bool acceptDamage = false)
     {
         ArgumentNullException.ThrowIfNull(options);
         return ClusterRecovery.ForceNewCluster(

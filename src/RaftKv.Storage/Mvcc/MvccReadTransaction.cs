@@ -174,13 +174,9 @@ public sealed class MvccReadTransaction : IDisposable
     /// <see cref="MvccWriteTransaction.Load"/> creates an identical store.
     /// </summary>
     /// <param name="visit">Receives the versions.</param>
-    /// <exception cref="StorageCorruptException">A page is damaged.</exception>
-    public void ReadVersions(VersionVisitor visit) => ReadVersions(visit, VersionSortMemoryBytesMax);
-
-    /// <inheritdoc cref="ReadVersions(VersionVisitor)"/>
-    /// <param name="visit">Receives the versions.</param>
     /// <param name="sortBytesMax">Memory for sorting the compacted versions. Less memory means more passes over the keys.</param>
-    public void ReadVersions(VersionVisitor visit, long sortBytesMax) => ReadVersions(
+    /// <exception cref="StorageCorruptException">A page is damaged.</exception>
+    public void ReadVersions(VersionVisitor visit, long sortBytesMax = VersionSortMemoryBytesMax) => ReadVersions(
         visit, (versionReader, visitor) =>
             new RevisionOrderVersionWalker(versionReader, sortBytesMax).Walk(versionReader.CompactedRevision, versionReader.Revision, visitor));
 
@@ -209,8 +205,8 @@ public sealed class MvccReadTransaction : IDisposable
     }
 
     /// <summary>
-    /// Reads the same versions as <see cref="ReadVersions(VersionVisitor)"/>, in storage order. This is much faster and needs no memory for sorting.
-    /// A version may be returned twice.
+    /// Reads the same versions as <see cref="ReadVersions(VersionVisitor, long)"/>, in storage order. This is much faster and needs no memory for
+    /// sorting. A version may be returned twice.
     /// </summary>
     /// <param name="visit">Receives the versions.</param>
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
@@ -223,18 +219,13 @@ public sealed class MvccReadTransaction : IDisposable
     /// </summary>
     /// <param name="revision">The revision; 0 or less: the newest.</param>
     /// <param name="hash">The hash.</param>
-    public RevisionStatus TryHash(long revision, out uint hash) => TryHash(revision, [], out hash);
-
-    /// <summary>Computes the hash of the history, for a store that drops old values (<see cref="MvccWriteTransaction.DropOldValues"/>).</summary>
-    /// <param name="revision">The revision; 0 or less: the newest.</param>
-    /// <param name="transient">The values to exclude, because their presence depends on later revisions.</param>
-    /// <param name="hash">The hash.</param>
-    public RevisionStatus TryHash(long revision, IReadOnlyList<TransientValues> transient, out uint hash) =>
-        TryHash(revision, transient, long.MaxValue, out hash);
+    public RevisionStatus TryHash(long revision, out uint hash) => TryHash(revision, [], long.MaxValue, out hash);
 
     /// <summary>Computes the hash of the history, within a memory limit.</summary>
     /// <param name="revision">The revision; 0 or less: the newest.</param>
-    /// <param name="transient">The values to exclude.</param>
+    /// <param name="transient">
+    /// The values to exclude, because their presence depends on later revisions (<see cref="MvccWriteTransaction.DropOldValues"/>).
+    /// </param>
     /// <param name="memoryBytesMax">
     /// The memory limit for sorting; at most 384 MiB is used. Each version takes 48 bytes. If they do not all fit, they are sorted in a
     /// temporary file beside the store's, or in more passes if the disk has no room for it.

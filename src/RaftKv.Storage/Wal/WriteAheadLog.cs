@@ -72,22 +72,15 @@ public sealed class WriteAheadLog : IDisposable
 
     /// <summary>Opens the log in a custom store, and reads every entry. <see cref="Recovery"/> reports any damage.</summary>
     /// <param name="store">The store. It must outlive the log, and must not be used by anything else.</param>
+    /// <param name="markDirectory">
+    /// Where the file <c>log.mark</c> counts the store's flushes, to detect that the store has lost its last ones. It must outlive the log. May be
+    /// null.
+    /// </param>
     /// <returns>Null when the store holds no log.</returns>
     /// <exception cref="StorageException">The store threw, or not even the list of groups can be read; nothing was changed.</exception>
-    public static WriteAheadLog? OpenExisting(ILogStore store)
+    public static WriteAheadLog? OpenExisting(ILogStore store, IStorageDirectory? markDirectory = null)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return CustomLogStoreBackend.OpenExisting(store, flushCountDirectory: null) is { } log ? new WriteAheadLog(log) : null;
-    }
-
-    /// <summary>Opens the log in a store, and also detects whether the store has lost its last flushes.</summary>
-    /// <param name="store">The store. It must outlive the log, and must not be used by anything else.</param>
-    /// <param name="markDirectory">Where the file <c>log.mark</c> counts the store's flushes. It must outlive the log.</param>
-    /// <inheritdoc cref="OpenExisting(ILogStore)"/>
-    public static WriteAheadLog? OpenExisting(ILogStore store, IStorageDirectory markDirectory)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        ArgumentNullException.ThrowIfNull(markDirectory);
         return CustomLogStoreBackend.OpenExisting(store, markDirectory) is { } log ? new WriteAheadLog(log) : null;
     }
 

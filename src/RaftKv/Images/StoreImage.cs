@@ -25,7 +25,7 @@ internal sealed class StoreImage : IDisposable
     public long CompactedRevision => _view.CompactedRevision;
 
     /// <summary>
-    /// Reads every version in revision order; see <see cref="MvccReadTransaction.ReadVersions(VersionVisitor)"/>. It is not thread-safe.
+    /// Reads every version in revision order; see <see cref="MvccReadTransaction.ReadVersions(VersionVisitor, long)"/>. It is not thread-safe.
     /// </summary>
     /// <param name="visit">Receives each version. If it throws, reading stops.</param>
     public void ReadVersions(VersionVisitor visit) => _view.ReadVersions(visit);

@@ -96,7 +96,7 @@ public sealed class PagePinTests
         using MvccReadTransaction view = store.BeginRead();
         Action<VersionVisitor>[] reads =
         [
-            view.ReadVersions, view.ReadVersionsUnsorted, visit => view.ReadVersions(visit, 1 << 20),
+            visit => view.ReadVersions(visit), view.ReadVersionsUnsorted, visit => view.ReadVersions(visit, 1 << 20),
             visit => view.ReadVersionsFrom(2, 0, long.MaxValue, visit),
         ];
         List<(int Key, long Revision)> changes = [];

@@ -74,7 +74,7 @@ public sealed class TransientKeysTests
     private static uint Hash(KeyValueStateMachine machine)
     {
         using MvccReadTransaction view = machine.Store.BeginRead();
-        Assert.Equal(RevisionStatus.Ok, view.TryHash(0, TransientValueRuleRecords.ReadAll(view), out uint hash));
+        Assert.Equal(RevisionStatus.Ok, view.TryHash(0, TransientValueRuleRecords.ReadAll(view), long.MaxValue, out uint hash));
         return hash;
     }
 
