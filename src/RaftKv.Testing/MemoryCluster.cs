@@ -43,7 +43,7 @@ public sealed class MemoryCluster : IAsyncDisposable
     /// <inheritdoc cref="StartAsync(int, TimeProvider, CancellationToken)"/>
     /// <param name="members">The number of voters, from 1 to 9.</param>
     /// <param name="leaseTime">The clock for the expiry of leases and locks, or null for the system clock.</param>
-    /// <param name="requestTimeout">The members' <see cref="KeyValueStoreOptions.RequestTimeout"/>. A short one speeds up tests of outages.</param>
+    /// <param name="requestTimeout">The members' <see cref="MemberOptionsBase.RequestTimeout"/>. A short one speeds up tests of outages.</param>
     /// <param name="cancellationToken">Cancels the start.</param>
     public static async Task<MemoryCluster> StartAsync(
         int members, TimeProvider? leaseTime, TimeSpan requestTimeout, CancellationToken cancellationToken = default)

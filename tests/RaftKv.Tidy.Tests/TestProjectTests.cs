@@ -19,7 +19,6 @@ public sealed class TestProjectTests
         ("RaftKv.Mutants.Tests", "RaftKv.Tests/Support/Rounds.cs", MutatedCopy),
         ("RaftKv.Mutants.Tests", "RaftKv.Node.Tests/Runtime/AdmissionQueueTests.cs", MutatedCopy),
         ("RaftKv.Mutants.Tests", "RaftKv.Node.Tests/Support/BottleneckModel.cs", MutatedCopy),
-        ("Behavior", "RaftKv.Released.Tests/LibraryContext.cs", OldReleases),
         ("Behavior", "Released/Writer/", OldReleases),
         ("RaftKv.Released.Tests", "Released/Writer/", "The tests read a release's data with the types that wrote it."),
         ("RaftKv.Client.Tests", "RaftKv.SqliteLog.Tests/Support/SqliteCluster.cs", "A support project would pass SQLite on to all its users."),
