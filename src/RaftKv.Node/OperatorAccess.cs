@@ -53,8 +53,6 @@ internal sealed class OperatorAccess
     {
         // The transport's options require a listener, although an operator accepts no connections.
         using Socket placeholderListener = new(SocketType.Stream, ProtocolType.Tcp);
-        // Try the secret without and with its trailing line break, because members of release 0.1.0 accept only their exact secret.
-        string? trimmedSecret = SharedSecret?.TrimEnd('\r', '\n');
         TcpTransportOptions options = new()
         {
             Self = new NodeId(long.MaxValue),
@@ -63,8 +61,7 @@ internal sealed class OperatorAccess
             Listener = placeholderListener,
             ConnectionProvider = Connections,
             Certificates = usesCredentials ? Certificates : null,
-            SharedSecret = usesCredentials ? trimmedSecret : null,
-            PreviousSharedSecret = usesCredentials && trimmedSecret != SharedSecret ? SharedSecret : null,
+            SharedSecret = usesCredentials ? SharedSecret : null,
             Seed = 0,
         };
         (PeerConnection? connection, HandshakeRefusal? refusal) = new PeerConnector(options, static () => "")
@@ -87,14 +84,8 @@ internal sealed class OperatorAccess
 
     private RaftKvException CreateRefusalError(string addressText, HandshakeRefusal refusal, bool hasTlsFailed)
     {
-        // Older releases cannot read the handshake of an operator, and do not use TLS if they have a secret.
-        if (refusal.WasSentByPeer
-            && (refusal.Code == HandshakeRefusalCode.Malformed || (hasTlsFailed && refusal.Code == HandshakeRefusalCode.SecretMissing)))
-        {
-            return CreateError(
-                RaftKvError.FormatNotSpoken,
-                $"The member at {addressText} runs an older release, which does not accept operator connections. Upgrade it.");
-        }
+        if (refusal.Code == HandshakeRefusalCode.ProofWithheld)
+            return CreateError(RaftKvError.FormatNotSpoken, $"The member at {addressText} runs an unsupported release. Upgrade it to 0.10 first.");
         string reason = refusal.TextWithoutPrefix.TrimEnd('.');
         string? explanation = refusal.Code switch
         {

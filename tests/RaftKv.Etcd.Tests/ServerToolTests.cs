@@ -117,21 +117,6 @@ public sealed partial class ServerToolTests
         Assert.Equal((1, true), (exitCode, refusal.Contains("does not accept operator connections on this port", StringComparison.Ordinal)));
     }
 
-    [Fact, External]
-    public async Task A_member_of_a_release_without_operator_access_gives_one_clear_error()
-    {
-        string released = Requires.Release("7cecf6b");
-        string peer = $"127.0.0.1:{TestServer.FreePort()}";
-        await using TestServer server = await TestServer.StartReleasedAsync(released,
-            $"--listen-peer-urls=http://{peer}", $"--initial-advertise-peer-urls=http://{peer}", $"--initial-cluster=default=http://{peer}");
-
-        (int exitCode, string output) = await Tool.RunAsync("status", $"--peers={peer}", "--cluster-id=etcd", "--secret=any");
-        Assert.Equal(
-            (1, $"The member at {peer} runs an older release, which does not accept operator connections. Upgrade it."),
-            (exitCode, output.TrimEnd()));
-        await Tool.SucceedAsync("status", $"--endpoints={server.Url}");
-    }
-
     [Fact]
     public async Task Every_command_can_write_json()
     {

@@ -93,13 +93,13 @@ public sealed class TakeoverSpaceTests : IDisposable
     }
 
     [Fact, Long]
-    public async Task A_takeover_that_holds_formats_back_works_together_with_a_member_that_cannot_read_packed_values()
+    public async Task A_takeover_that_holds_formats_back_works_together_with_a_member_of_the_last_release()
     {
-        string released = Requires.Release("dc9170f0");
+        string released = Requires.Release();
         Seat[] seats = Prepare("new", "old");
 
         await using ServerRun today = ServerRun.Here([.. seats[0].Flags(seats), HoldsBack]);
-        await using ServerRun former = ServerRun.Apart(["dotnet", released, "serve", .. seats[1].Flags(seats)], _folder.Path);
+        await using ServerRun former = ServerRun.Apart(["dotnet", released, "serve", .. seats[1].Flags(seats), HoldsBack], _folder.Path);
         await Task.WhenAll(today.ServesAsync(), former.ServesAsync());
 
         foreach (Seat seat in seats)

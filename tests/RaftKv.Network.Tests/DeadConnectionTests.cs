@@ -10,7 +10,6 @@ namespace RaftKv.Tests.Network;
 public sealed class DeadConnectionTests
 {
     private const string Lost = "cannot send to member";
-    private const int PeerPort = 2380;
 
     [Fact]
     public async Task Followers_that_return_at_other_addresses_serve_again()
@@ -56,23 +55,6 @@ public sealed class DeadConnectionTests
         servers[2].Host.LimitRate(bytesPerSecond: 100_000);
         Assert.True(await servers[0].TryPutAsync("large", RandomNumberGenerator.GetBytes(1_200_000), Until.WaitLimit));
         await Until.True(() => servers[2].HasAsync("large"), "the entry has arrived");
-    }
-
-    [Fact]
-    public async Task Dead_connections_to_members_of_an_earlier_release_are_detected_and_reestablished()
-    {
-        string earlier = Requires.Release("7cecf6b");
-        using TestNetwork network = TestNetwork.Create();
-        HostedServer[] servers = await HostedServer.StartThreeAsync(network, earlier, earlier);
-        HostedServer present = servers[2];
-        await present.ServesAsync();
-        int before = Count(servers[0], Lost) + Count(servers[1], Lost);
-        await NoticesAsync([present], () => network.Partition(present.Host));
-        // After so short a partition the kernel's next attempt could revive their connections. After a long one it is minutes away.
-        network.HealExcept(present.Host, PeerPort);
-        await Until.True(() => Count(servers[0], Lost) + Count(servers[1], Lost) > before, "they give up their connections");
-        network.Heal();
-        await present.ServesAsync();
     }
 
     private static async Task NoticesAsync(HostedServer[] servers, Action fault)

@@ -5,13 +5,12 @@ internal static class BehaviorComparison
 {
     private const string Missing = "(no such line)";
 
-    /// <summary>Reports each difference that is not listed, and each listed one that does not occur, unless its release was left out.</summary>
-    public static List<string> FindProblems(
-        string differenceList, string today, IReadOnlyDictionary<string, string> outputsByRelease, params string[] releasesLeftOut)
+    /// <summary>Reports each difference that is not listed, and each listed one that does not occur.</summary>
+    public static List<string> FindProblems(string differenceList, string today, IReadOnlyDictionary<string, string> outputsByRelease)
     {
         Dictionary<string, string> current = ParseOutput(today);
         Difference[] found = [.. outputsByRelease.SelectMany(output => FindDifferences(output.Key, ParseOutput(output.Value), current))];
-        Difference[] listed = [.. ParseList(differenceList).Where(difference => !releasesLeftOut.Contains(difference.Release))];
+        Difference[] listed = [.. ParseList(differenceList)];
         return
         [
             .. found.Except(listed).Select(difference => $"This difference is not listed:\n{difference}"),

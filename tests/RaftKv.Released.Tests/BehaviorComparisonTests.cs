@@ -42,12 +42,6 @@ public sealed class BehaviorComparisonTests
     [InlineData("Some text")]
     public void An_incomplete_entry_is_rejected(string list) => Assert.Throws<FormatException>(() => Compare(list, "s/sum: 5", "s/sum: 4"));
 
-    [Theory]
-    [InlineData("old", 0)]
-    [InlineData("another", 1)]
-    public void An_entry_is_ignored_only_if_its_release_was_left_out(string leftOut, int problems) => Assert.Equal(
-        problems, BehaviorComparison.FindProblems(Listed, "s/sum: 4", new Dictionary<string, string> { ["last"] = "s/sum: 4" }, leftOut).Count);
-
     [Fact]
     public void An_output_that_uses_a_name_twice_is_rejected() => Assert.Throws<ArgumentException>(() => Compare("", "a: 1", "a: 1\na: 2"));
 

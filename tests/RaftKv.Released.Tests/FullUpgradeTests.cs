@@ -13,14 +13,11 @@ public sealed class FullUpgradeTests
 
     private string Expected => string.Join(", ", "sold locked optimistic tokens handled".Split(' ').Select(what => $"{_tokens.Count} {what}"));
 
-    [Theory, External]
-    [InlineData("d5c63cea", true)]
-    [InlineData("c45f9e60", false)]
-    [InlineData(null, false)]
-    public async Task Three_replicas_upgrade_one_by_one_while_all_features_are_in_use(string? commit, bool ignoresPauses)
+    [Fact, External]
+    public async Task Three_replicas_upgrade_one_by_one_while_all_features_are_in_use()
     {
         Requires.Tls();
-        LibraryContext released = MixedObjectTests.Release(commit);
+        LibraryContext released = MixedObjectTests.LastRelease();
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
         List<Replica> replicas = [.. await Task.WhenAll(Enumerable.Range(0, 3).Select(
@@ -36,7 +33,7 @@ public sealed class FullUpgradeTests
                 await OrderAsync(replicas);
                 replicas.Add(await FullReplica.StartAsync(folder.Path, member, addresses));
                 await CheckAsync(replicas);
-                await PauseAndResumeAsync(addresses[2], isIgnored: ignoresPauses && member < 2);
+                await PauseAndResumeAsync(addresses[2]);
                 // The erasure is requested on an old replica, except after the last upgrade.
                 Assert.Equal("complete", await replicas[0]("erase"));
             }
@@ -56,23 +53,20 @@ public sealed class FullUpgradeTests
         Assert.Equal(Enumerable.Range(1, _tokens.Count).Select(static order => $"token/{order}").ToHashSet(), _tokens.ToHashSet());
     }
 
-    // The tool is given the member that is upgraded last, so it must find a member that knows the operations.
-    private static async Task PauseAndResumeAsync(IPEndPoint peer, bool isIgnored)
+    // The tool is given the member that is upgraded last, so both builds serve its operations.
+    private static async Task PauseAndResumeAsync(IPEndPoint peer)
     {
         foreach ((string kind, string name) in ((string, string)[])[("jobs", "report"), ("queues", "orders")])
         {
-            await Until.True(
-                async () => (await RunAsync(kind, "pause", name)).Contains("Warning: ", StringComparison.Ordinal) == isIgnored,
-                $"{kind} pause warns only while a replica ignores it");
+            await RunAsync(kind, "pause", name);
             await RunAsync(kind, "resume", name);
         }
 
-        async Task<string> RunAsync(params string[] command)
+        async Task RunAsync(params string[] command)
         {
             using StringWriter output = new();
             string[] line = [.. command, $"--peers={peer}", $"--secret={FullReplica.Secret}"];
             Assert.True(await CommandLine.RunAsync("raftkv", line, new Surroundings(output, output, new Hashtable(), default)) == 0, $"{output}");
-            return $"{output}";
         }
     }
 

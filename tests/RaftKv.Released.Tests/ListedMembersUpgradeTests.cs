@@ -14,7 +14,7 @@ public sealed class ListedMembersUpgradeTests
     [InlineData("5f0c9d2e7b8a41c3a6e1d4b7f2093c58")]
     public async Task Three_members_are_upgraded_one_by_one_under_writes_and_lose_nothing(string secret)
     {
-        LibraryContext release = MixedObjectTests.Release(commit: null);
+        LibraryContext release = MixedObjectTests.LastRelease();
         using TemporaryFolder folder = new();
         using CancellationTokenSource stopWriting = new();
         string members = string.Join(',', FreePorts.Pick(3).Select(static (address, index) => $"{index + 1}={address}"));

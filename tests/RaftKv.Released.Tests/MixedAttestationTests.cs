@@ -40,13 +40,10 @@ public sealed class MixedAttestationTests
         };
     }
 
-    // Beside 8a8ac4fc, this build must store and compare sessions without machine format 10.
-    [Theory, Long]
-    [InlineData("8a8ac4fc")]
-    [InlineData(null)]
-    public async Task A_mixed_cluster_attests_a_whole_pass_under_each_leader_without_a_false_alarm(string? commit)
+    [Fact, Long]
+    public async Task A_mixed_cluster_attests_a_whole_pass_under_each_leader_without_a_false_alarm()
     {
-        LibraryContext release = MixedObjectTests.Release(commit);
+        LibraryContext release = MixedObjectTests.LastRelease();
         ConcurrentQueue<string> outcomes = [];
         using MeterListener listener = Listen(ClusterId, outcomes);
         using TemporaryFolder folder = new();
@@ -81,7 +78,6 @@ public sealed class MixedAttestationTests
 
     private static async Task FillAsync(KeyValueStore store)
     {
-        // In this order, 8a8ac4fc pads the session's blocks identically under any batching. Today's build must do the same beside it.
         long session = await store.OpenWriteSessionAsync();
         foreach (int slot in (int[])[200, 100, 0])
             await store.WriteOnceAsync(Operation.Put("once", ""), new WriteId(session, slot, 1));

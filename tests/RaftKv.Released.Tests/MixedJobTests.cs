@@ -6,15 +6,15 @@ using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>A replica with the libraries of release 0.3 and a replica with today's share a job.</summary>
+/// <summary>A replica with the libraries of the last release and a replica with today's share a job.</summary>
 public sealed class MixedJobTests
 {
     private const string Name = "report";
 
     [Fact, External]
-    public async Task Each_operation_works_or_reports_the_old_replica_and_every_due_time_completes_once()
+    public async Task Each_operation_works_on_the_released_replica_and_every_due_time_completes_once()
     {
-        LibraryContext libraries = MixedObjectTests.Release("d5c63cea");
+        LibraryContext libraries = MixedObjectTests.LastRelease();
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(2)];
         Task<Func<Task>> starting = libraries.Call<Task<Func<Task>>>(typeof(JobReplica), nameof(JobReplica.StartOldAsync), folder.Path, addresses);
@@ -39,15 +39,14 @@ public sealed class MixedJobTests
     {
         await UntilAsync(static job => job.LastRun is not null, "the old replica runs the job");
         Assert.Equal(JobOperationOutcome.Refused, (await jobs.RemoveAsync(Name, default)).Outcome);
-        Assert.Contains("would ignore", (await jobs.RunNowAsync(Name, default)).Message, StringComparison.Ordinal);
         using IHost current = await JobReplica.StartAsync(store, "new");
-        await UntilAsync(static job => job is { Replicas: 2, OldReplicas: 1 }, "both have registered");
-        Assert.Contains("will ignore the pause", (await jobs.PauseAsync(Name, default)).Warning, StringComparison.Ordinal);
+        await UntilAsync(static job => job.Replicas == 2, "both have registered");
 
         await store.PutAsync(JobReplica.Hang, "");
         string hung = "";
         await Until.True(async () => (hung = (await store.GetAsync(JobReplica.Hang))!.ValueText).Length > 0, "the old replica hangs");
-        Assert.Contains("old replica", (await jobs.CancelRunAsync(Name, null, default)).Warning, StringComparison.Ordinal);
+        Assert.Equal(JobOperationOutcome.Done, (await jobs.PauseAsync(Name, default)).Outcome);
+        Assert.Equal(JobOperationOutcome.Done, (await jobs.CancelRunAsync(Name, null, default)).Outcome);
         await UntilAsync(static job => job is { Replicas: 2, Run: null }, "the canceled run has returned");
         Assert.Null(await store.GetAsync(hung));
 

@@ -7,13 +7,10 @@ namespace RaftKv.Released.Tests;
 /// <summary>Replicas of an object run with a release's libraries and with today's in one cluster.</summary>
 public sealed class MixedObjectTests
 {
-    // Release d5c63cea does not know the entry that requests a snapshot.
-    [Theory, External]
-    [InlineData("d5c63cea")]
-    [InlineData(null)]
-    public async Task An_object_is_upgraded_from_the_released_libraries_to_the_current_ones_and_rolled_back(string? commit)
+    [Fact, External]
+    public async Task An_object_is_upgraded_from_the_released_libraries_to_the_current_ones_and_rolled_back()
     {
-        LibraryContext libraries = Release(commit);
+        LibraryContext libraries = LastRelease();
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
         Task<Func<string, Task<string>>> StartAsync(int member, int version) => version == 2
@@ -49,7 +46,7 @@ public sealed class MixedObjectTests
     [InlineData(false)]
     public async Task Both_releases_agree_on_the_outcome_of_a_command_that_only_one_can_apply(bool isReleaseFixed)
     {
-        (LibraryContext released, LibraryContext today) = (Release(commit: null), new LibraryContext(AppContext.BaseDirectory));
+        (LibraryContext released, LibraryContext today) = (LastRelease(), new LibraryContext(AppContext.BaseDirectory));
         (LibraryContext canary, LibraryContext others) = isReleaseFixed ? (released, today) : (today, released);
         canary.Call<bool>(typeof(ShopReplica), nameof(ShopReplica.Fix));
         using TemporaryFolder folder = new();
@@ -72,7 +69,7 @@ public sealed class MixedObjectTests
         }
     }
 
-    internal static LibraryContext Release(string? commit) => new(Path.GetDirectoryName(Requires.Release(commit))!);
+    internal static LibraryContext LastRelease() => new(Path.GetDirectoryName(Requires.Release())!);
 
     private static Task<Func<string, Task<string>>> StartIn(LibraryContext libraries, string directory, int member, IPEndPoint[] addresses) =>
         libraries.Call<Task<Func<string, Task<string>>>>(typeof(ShopReplica), nameof(ShopReplica.StartAsync), directory, member, addresses, 1);

@@ -12,7 +12,7 @@ public sealed class MixedTransferTests
 
     /// <summary>Starts a member through the released API only.</summary>
     /// <returns>A function that takes <c>fill</c>, <c>overwrite</c>, <c>describe</c> or <c>stop</c>.</returns>
-    public static async Task<Func<string, Task<string>>> StartAsync(string directory, int member, IPEndPoint[] addresses)
+    public static async Task<Func<string, Task<string>>> StartAsync(string directory, int member, IPEndPoint[] addresses, bool activatesFormats)
     {
         KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
         {
@@ -24,6 +24,7 @@ public sealed class MixedTransferTests
             CheckpointBytes = 64 * 1024,
             LogSegmentBytes = 64 * 1024,
             LogBytesKeptMax = 0,
+            ActivatesFormats = activatesFormats,
         });
         return async word =>
         {
@@ -41,19 +42,20 @@ public sealed class MixedTransferTests
     }
 
     [Theory, Long]
-    [InlineData("dc9170f0", true, false)]
-    [InlineData("dc9170f0", false, true)]
-    [InlineData(null, true, false)]
-    [InlineData(null, false, true)]
-    [InlineData(null, false, false)]
-    public async Task A_member_that_was_away_receives_the_state_of_the_others(string? commit, bool areSendersReleased, bool isReceiverReleased)
+    [InlineData(false, true, false)]
+    [InlineData(false, false, true)]
+    [InlineData(true, true, false)]
+    [InlineData(true, false, true)]
+    [InlineData(true, false, false)]
+    public async Task A_member_that_was_away_receives_the_state_of_the_others(bool activatesFormats, bool areSendersReleased, bool isReceiverReleased)
     {
-        LibraryContext libraries = MixedObjectTests.Release(commit);
+        LibraryContext libraries = MixedObjectTests.LastRelease();
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
         Task<Func<string, Task<string>>> Start(int member) => (member == 2 ? isReceiverReleased : areSendersReleased)
-            ? libraries.Call<Task<Func<string, Task<string>>>>(typeof(MixedTransferTests), nameof(StartAsync), folder.Path, member, addresses)
-            : StartAsync(folder.Path, member, addresses);
+            ? libraries.Call<Task<Func<string, Task<string>>>>(
+                typeof(MixedTransferTests), nameof(StartAsync), folder.Path, member, addresses, activatesFormats)
+            : StartAsync(folder.Path, member, addresses, activatesFormats);
         // The receiver is part of the first quorum, because a leader would activate its newest format without a member that has never responded.
         Func<string, Task<string>>[] first = await Task.WhenAll(Start(0), Start(2));
         await first[1]("describe");

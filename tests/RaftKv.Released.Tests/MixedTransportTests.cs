@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace RaftKv.Released.Tests;
 
@@ -8,13 +9,10 @@ public sealed class MixedTransportTests
     private readonly ConcurrentDictionary<long, Action<long, long?, byte[]>> _network = new();
     private readonly Dictionary<long, Func<string, Task<string?>>> _members = [];
 
-    // A leader of c45f9e60 takes no forwarded change over a custom transport, so its follower can only name it.
-    [Theory, External]
-    [InlineData("c45f9e60", "leader 1")]
-    [InlineData(null, "done")]
-    public async Task A_cluster_with_a_custom_transport_is_upgraded_and_rolled_back_one_member_at_a_time(string? commit, string moveResult)
+    [Fact, External]
+    public async Task A_cluster_with_a_custom_transport_is_upgraded_and_rolled_back_one_member_at_a_time()
     {
-        LibraryContext release = MixedObjectTests.Release(commit);
+        LibraryContext release = MixedObjectTests.LastRelease();
         using TemporaryFolder folder = new();
         try
         {
@@ -24,7 +22,7 @@ public sealed class MixedTransportTests
 
             await RestartAsync(folder.Path, 3, release: null);
             await ExerciseAsync("one upgraded", leader: 1);
-            await Until.True(async () => await MoveLeaderAsync(1) && await _members[3]("move") == moveResult, $"member 3 reports '{moveResult}'");
+            await Until.True(async () => await MoveLeaderAsync(1) && await _members[3]("move") == "done", "the release accepts a forwarded change");
             await RestartAsync(folder.Path, 2, release: null);
             await ExerciseAsync("two upgraded", leader: 2);
             await Until.True(async () => await MoveLeaderAsync(2) && await _members[3]("move") == "done", "member 3 forwards a change");
@@ -43,21 +41,12 @@ public sealed class MixedTransportTests
         if (_members.Remove(member, out Func<string, Task<string?>>? running))
             await running("stop");
         _members[member] = await (release is null
-            ? TransportReplica.StartAsync(folder, member, _network)
+            ? TransportReplica.StartAsync(folder, member, _network, NullLoggerFactory.Instance)
             : release.Call<Task<Func<string, Task<string?>>>>(
-                typeof(TransportReplica), nameof(TransportReplica.StartAsync), folder, member, _network));
+                typeof(TransportReplica), nameof(TransportReplica.StartAsync), folder, member, _network, NullLoggerFactory.Instance));
     }
 
-    // A follower of c45f9e60 does not forward the request, so each member is tried.
-    private async Task<bool> MoveLeaderAsync(long leader)
-    {
-        foreach (Func<string, Task<string?>> member in _members.Values)
-        {
-            if (await member($"{leader}") == "done")
-                return true;
-        }
-        return false;
-    }
+    private async Task<bool> MoveLeaderAsync(long leader) => await _members[leader]($"{leader}") == "done";
 
     private async Task ExerciseAsync(string stage, long leader)
     {

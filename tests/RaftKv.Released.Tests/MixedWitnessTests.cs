@@ -7,21 +7,18 @@ using Member = System.Func<string, System.Threading.Tasks.Task>;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>Two full members and a witness. One full member runs an earlier release, so the cluster keeps that release's format.</summary>
+/// <summary>Two full members and a witness. One full member runs the last release.</summary>
 public sealed class MixedWitnessTests
 {
     private const int Witness = 2;
     private const string Secret = "7Gq2xLw9Zr4Tb1Vn8Kd3Hs6Yc5Mf0Pj";
 
-    // e8dde254 is the last release whose witnesses vote before they have caught up.
     [Theory, External]
-    [InlineData("d5c63cea", false)]
-    [InlineData("d5c63cea", true)]
-    [InlineData("e8dde254", true)]
-    [InlineData(null, true)]
-    public async Task Each_full_member_serves_with_the_witness_while_the_other_is_stopped(string? commit, bool isWitnessReleased)
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Each_full_member_serves_with_the_witness_while_the_other_is_stopped(bool isWitnessReleased)
     {
-        LibraryContext libraries = MixedObjectTests.Release(commit);
+        LibraryContext libraries = MixedObjectTests.LastRelease();
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
         Task<Member> Start(int member) => member == 0 || (member == Witness && isWitnessReleased)
@@ -56,7 +53,7 @@ public sealed class MixedWitnessTests
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
         Member[] members = await Task.WhenAll(
-            MixedObjectTests.Release(null).Call<Task<Member>>(typeof(Replica), nameof(Replica.StartAsync), folder.Path, 0, addresses),
+            MixedObjectTests.LastRelease().Call<Task<Member>>(typeof(Replica), nameof(Replica.StartAsync), folder.Path, 0, addresses),
             Replica.StartAsync(folder.Path, 1, addresses));
         try
         {
@@ -76,7 +73,7 @@ public sealed class MixedWitnessTests
     [InlineData(true, true)]
     public async Task A_witness_that_joins_a_compacted_log_votes_and_keeps_no_data_with_this_build(bool isLeaderReleased, bool isWitnessReleased)
     {
-        LibraryContext libraries = MixedObjectTests.Release(null);
+        LibraryContext libraries = MixedObjectTests.LastRelease();
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
         Task<Member> Start(int member, bool isReleased) => isReleased

@@ -2,29 +2,24 @@ using System.Diagnostics;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>Runs tests/Released/Behavior with today's libraries and with those of releases.</summary>
+/// <summary>Runs tests/Released/Behavior with today's libraries and with those of the last release.</summary>
 [External]
 public sealed class ReleasedBehaviorTests
 {
     [Fact]
-    public async Task The_public_API_behaves_as_in_the_releases_except_for_the_listed_differences()
+    public async Task The_public_API_behaves_as_in_the_last_release_except_for_the_listed_differences()
     {
-        string[] older = [.. ReleaseManifest.Tagged("behavior").Where(commit => commit != ReleaseManifest.Last)];
-        string[] leftOut = Requires.ChecksAllReleases ? [] : older;
-        Dictionary<string, string> programs = older.Except(leftOut).ToDictionary(commit => commit, commit => Requires.Release(commit));
-        programs[ReleaseManifest.Last] = Requires.Release();
+        string released = Path.GetDirectoryName(Requires.Release())!;
         string[] searchPath = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
         Assert.SkipUnless(searchPath.Any(folder => File.Exists(Path.Combine(folder, "etcd"))), "etcd is not installed.");
         using TemporaryFolder data = new();
         await using ServerProcess etcd = await ServerProcess.StartAloneAsync("etcd", data.Path);
 
-        Run[] runs = await Task.WhenAll(
-            programs.Select(release => RunAsync(release.Key, Path.GetDirectoryName(release.Value)!, etcd.Url))
-                .Prepend(RunAsync("today", AppContext.BaseDirectory, etcd.Url)));
+        Run[] runs = await Task.WhenAll(RunAsync("today", AppContext.BaseDirectory, etcd.Url), RunAsync(ReleaseManifest.Last, released, etcd.Url));
 
         List<string> problems = BehaviorComparison.FindProblems(
             await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "differences.txt")), runs[0].Output,
-            runs.Skip(1).ToDictionary(run => run.Build, run => run.Output), leftOut);
+            runs.Skip(1).ToDictionary(run => run.Build, run => run.Output));
 
         // A scenario that fails in the same way with every build makes no difference, but has not compared anything either.
         problems.InsertRange(0, runs.Where(run => run.ExitCode != 0).Select(run => $"Not all scenarios finished with {run.Build}.\n{run.Errors}"));

@@ -27,14 +27,10 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
     private long _watched;
 
     // If this build has a newer machine format than the release, the upgrade also activates it while the clients write.
-    // e8dde254 is the last release that neither records nor compares origins.
-    [Theory, External]
-    [InlineData("d5c63cea")]
-    [InlineData("e8dde254")]
-    [InlineData(null)]
-    public async Task A_rolling_upgrade_loses_no_acknowledged_write_and_leaves_the_members_identical(string? commit)
+    [Fact, External]
+    public async Task A_rolling_upgrade_loses_no_acknowledged_write_and_leaves_the_members_identical()
     {
-        string released = Requires.Release(commit);
+        string released = Requires.Release();
         await Task.WhenAll(Enumerable.Range(0, 3).Select(member => StartAsync(member, released)));
         await using RaftKvClient client = new(
             new RaftKvClientOptions { EndPoints = string.Join(',', _clientUrls), RequestTimeout = Until.WaitLimit });
@@ -53,7 +49,7 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
                     (2, ServerProcess.RaftKv)])
             {
                 await WritesGoOnAsync(writing);
-                if (commit is null && program == released)
+                if (program == released)
                     await OpenUrgentConnectionsAsync(leader: 0, follower: member);
                 if (member != 0)
                     await _members[member]!.TerminateAsync();
@@ -61,8 +57,7 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
             }
 
             await WritesGoOnAsync(writing);
-            if (commit is null)
-                await OpenUrgentConnectionsAsync(leader: 0, follower: 2);
+            await OpenUrgentConnectionsAsync(leader: 0, follower: 2);
         }
         finally
         {
@@ -76,23 +71,19 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => watching);
         Assert.False(held.Lost.IsCancellationRequested);
         await AllHoldTheSameAsync(last);
-        if (commit is null)
-            AssertNoWarningAboutConnections();
+        AssertNoWarningAboutConnections();
     }
 
-    [Theory, Long]
-    [InlineData("dc9170f0")]
-    [InlineData(null)]
-    public async Task Leases_and_expiring_keys_keep_their_remaining_time_and_then_expire(string? commit)
+    [Fact, Long]
+    public async Task Leases_and_expiring_keys_keep_their_remaining_time_and_then_expire()
     {
-        string released = Requires.Release(commit);
+        string released = Requires.Release();
         await Task.WhenAll(Enumerable.Range(0, 3).Select(member => StartAsync(member, released)));
         await using RaftKvClient client = new(
             new RaftKvClientOptions { EndPoints = string.Join(',', _clientUrls), RequestTimeout = Until.WaitLimit });
         (TimeSpan brief, TimeSpan month) = (TimeSpan.FromSeconds(10), TimeSpan.FromDays(30));
         Stopwatch watch = Stopwatch.StartNew();
         long lasting = (await client.Leases.GrantAsync(month)).Id;
-        // The client of release dc9170f0 attaches an expiring key to an ordinary lease.
         await client.PutAsync("leased", "", new PutOptions { Lease = (await client.Leases.GrantAsync(brief)).Id });
         await client.PutAsync("expiring", "", new PutOptions { TimeToLive = brief });
 

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Collections.Immutable;
 using System.Net;
+using Microsoft.Extensions.Logging;
 using RaftKv.Node;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Transport;
@@ -14,8 +15,10 @@ namespace RaftKv.Released.Tests;
 internal static class TransportReplica
 {
     /// <remarks>The network has each running member's inbox, which takes the sender, the channel of a datagram, and the bytes.</remarks>
-    /// <returns>A function that takes <c>get</c>, <c>lease</c>, <c>move</c>, <c>stop</c>, the ID of the next leader, or a value to put.</returns>
-    public static async Task<Func<string, Task<string?>>> StartAsync(string directory, long member, Inboxes network)
+    /// <returns>
+    /// A function that takes <c>ready</c>, <c>get</c>, <c>lease</c>, <c>move</c>, <c>stop</c>, the ID of the next leader, or a value to put.
+    /// </returns>
+    public static async Task<Func<string, Task<string?>>> StartAsync(string directory, long member, Inboxes network, ILoggerFactory log)
     {
         KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
         {
@@ -24,6 +27,7 @@ internal static class TransportReplica
             Members = Enumerable.Range(1, 3).ToDictionary(id => new NodeId(id), id => (EndPoint)new DnsEndPoint("member.invalid", id)),
             OpenTransport = setup => new InboxTransport(setup, network),
             LeaseReads = true,
+            LoggerFactory = log,
             LogSegmentBytes = 1 << 20,
             RequestTimeout = TimeSpan.FromMinutes(2),
         });
@@ -32,6 +36,8 @@ internal static class TransportReplica
         {
             try
             {
+                if (word == "ready")
+                    return store.Status.IsReady ? "yes" : null;
                 if (word == "get")
                     return (await store.GetAsync("key"))?.ValueText;
                 await (word switch

@@ -36,7 +36,6 @@ internal sealed class PeerFinder
     private long _leaderSeenAtTick = PeerContact.DistantPastTick;
     private long _leaderAddressValidAtTick;
     private string? _probedLeaderAddress;
-    private long? _firstLegacyProbeTick;
     private bool _hasLoggedSkippedPeers;
 
     // The first node with a cluster that this node met while it was empty. After that, it neither bootstraps nor joins another cluster.
@@ -274,8 +273,7 @@ internal sealed class PeerFinder
         _addressTracker.OnProbeReceived(request.DiscoveryInfo, ownAddress);
         RaftStatus status = _host.Status;
         (bool hasNoCluster, bool isDiscovered) = (!HasCluster(status), _discoveredReplicas.IsDiscovered(request, _nowTick));
-        bool shouldRecordSender = isDiscovered || (hasNoCluster && !request.HasCluster)
-            || (request.DiscoveryInfo?.IsDiscovered ?? (!hasNoCluster || IsInLegacyProbeGracePeriod()));
+        bool shouldRecordSender = isDiscovered || (hasNoCluster && !request.HasCluster) || request.DiscoveryInfo is { IsDiscovered: true };
         if ((shouldRecordSender ? _contacts.RecordAdvertisedAddress(request, _nowTick) : _contacts.Find(request.AdvertisedAddress)) is { } contact)
         {
             bool requestsJoin = request.JoinRequestTarget == _options.Self && !status.Configuration.IsMember(request.Node);
@@ -289,10 +287,6 @@ internal sealed class PeerFinder
         if (isDiscovered || request.DiscoveryInfo is { IsDiscovered: true })
             ReportIdentityConflictIfAny(request, status);
     }
-
-    // Version 0.1 does not say why it probes, and keeps probing any address that once responded. Its probes therefore count only for a limited
-    // time, so that they cannot delay a bootstrap forever.
-    private bool IsInLegacyProbeGracePeriod() => _nowTick - (_firstLegacyProbeTick ??= _nowTick) < PeerContactTable.AddressRetentionTicks;
 
     private void HandleResponse(PeerContact contact, PeerDiscoveryReport report)
     {
@@ -356,7 +350,7 @@ internal sealed class PeerFinder
     {
         bool isLeader = status.Role == Role.Leader;
         bool isSameDeployment = isLeader
-            ? peerReport.Leader != peerReport.Node && (peerReport.DiscoveryInfo?.IsDiscovered ?? contact.IsFoundByOwnDiscovery)
+            ? peerReport.Leader != peerReport.Node && peerReport.DiscoveryInfo is { IsDiscovered: true }
             : contact.IsFoundByOwnDiscovery || peerReport.DiscoveryInfo is { IsDiscovered: true, IsSenderMissingFromLookup: true };
         if (isSameDeployment)
             _connectionPlanner.RecordSeenAtAddress(peerReport.Node, peerReport.AdvertisedAddress, _nowTick);

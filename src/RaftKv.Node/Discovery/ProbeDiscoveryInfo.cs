@@ -1,6 +1,6 @@
 namespace RaftKv.Node.Discovery;
 
-/// <summary>How the sender of a <see cref="PeerDiscoveryReport"/> found its receiver. Release 0.1 does not send it.</summary>
+/// <summary>How the sender of a <see cref="PeerDiscoveryReport"/> found its receiver. A stored report does not have it.</summary>
 /// <param name="IsDiscovered">Whether the sender's own discovery leads to the receiver.</param>
 internal sealed record ProbeDiscoveryInfo(bool IsDiscovered)
 {

@@ -192,7 +192,7 @@ internal sealed class EntryRepair
         {
             // This log is damaged too, but the entries read before the damage are valid.
         }
-        // A member of an earlier release would store a witness's stripped commands in place of its own.
+        // A witness's stripped commands must not replace the requester's own.
         return new RepairAnswer(ask.Group, ask.Hole, StrippedEntries.TakeWhileWhole(WalEntryConverter.ToRaftEntries(walEntries)));
     }
 

@@ -22,7 +22,7 @@ internal interface IClusterIdentityTracker
     /// no evidence of that.
     /// </summary>
     /// <param name="member">The ID that the other member claims.</param>
-    /// <param name="identityInfo">Its statement, or null for earlier builds.</param>
+    /// <param name="identityInfo">Its statement, or null if it sent none.</param>
     /// <param name="allowsEmptyNonMember">Whether a non-member with an empty directory is acceptable, because it is asking to join.</param>
     string? FindClusterMismatch(NodeId member, MemberIdentityInfo? identityInfo, bool allowsEmptyNonMember = false);
 

@@ -310,7 +310,6 @@ internal sealed class TcpTransport : ITransport, IHostTransport, IMembershipForw
         {
             InboundConnections = inboundConnections,
             OnFormatsChanged = RefreshPeerLogFormats,
-            OnReconnected = () => _acceptor.CloseIdleConnections(peer),
         };
 
     private void RefreshPeerLogFormats()

@@ -31,10 +31,6 @@ internal sealed class TcpTransportOptions
     /// <value>Default only 1.1.</value>
     public LogFormatRange Formats { get; init; } = LogFormatRange.First;
 
-    /// <summary>The optional protocol features that this member offers.</summary>
-    /// <value>Default: all that the build supports.</value>
-    internal byte FeatureFlags { get; init; } = WireFormat.SupportedFeatures;
-
     /// <summary>Whether this member serves reads under a leader lease. The setting is sent to its peers.</summary>
     internal bool UsesLeaseReads { get; init; }
 
@@ -102,10 +98,6 @@ internal sealed class TcpTransportOptions
     /// <summary>Checks whether other members' directories belong to this member's cluster.</summary>
     /// <value>Default null: no statement is sent or checked.</value>
     internal IClusterIdentityTracker? IdentityTracker { get; init; }
-
-    /// <inheritdoc cref="Transport.LegacyAuthenticationPolicy"/>
-    internal LegacyAuthenticationPolicy LegacyAuthentication =>
-        LazyInitializer.EnsureInitialized(ref field, () => new LegacyAuthenticationPolicy(Clock));
 
     /// <summary>The total size of queued messages. Each peer has an equal share.</summary>
     /// <value>

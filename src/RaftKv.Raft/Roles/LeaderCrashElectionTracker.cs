@@ -16,7 +16,7 @@ internal sealed class LeaderCrashElectionTracker(Protocol protocol)
     private CandidateRank? _bestCandidate;
 
     /// <summary>
-    /// Whether an early election is in progress. It lasts until voters without evidence, such as those of an earlier release, have timed out too.
+    /// Whether an early election is in progress. It lasts until voters without evidence have timed out too.
     /// After that the usual rules apply, because the best candidate may be unable to win.
     /// </summary>
     public bool IsInProgress => _crashedLeader != NodeId.None && protocol.CurrentTick <= _campaignAtTick + protocol.Options.ElectionTicks + 1;

@@ -24,6 +24,7 @@ internal sealed class FaultProxy : IAsyncDisposable
     private ProxyFaults _faults = ProxyFaults.None;
     private long _damagedChunkCount;
     private long _forwardedBytes;
+    private int _connectionCount;
 
     /// <summary>Begins to listen on a port of 127.0.0.1 that the system chooses.</summary>
     /// <param name="target">The address to forward to.</param>
@@ -68,6 +69,9 @@ internal sealed class FaultProxy : IAsyncDisposable
 
     /// <summary>The number of bytes forwarded, in both directions.</summary>
     public long PassedBytes => Interlocked.Read(ref _forwardedBytes);
+
+    /// <summary>The number of connections that were accepted.</summary>
+    internal int ConnectionCount => Volatile.Read(ref _connectionCount);
 
     /// <summary>Breaks every connection; new ones may be opened.</summary>
     public void Break()
@@ -119,6 +123,7 @@ internal sealed class FaultProxy : IAsyncDisposable
         while (true)
         {
             Socket client = await _listener.AcceptAsync(_stopSource.Token).ConfigureAwait(false);
+            Interlocked.Increment(ref _connectionCount);
             StartBackgroundTask(() => ProxyConnectionAsync(client));
         }
     }

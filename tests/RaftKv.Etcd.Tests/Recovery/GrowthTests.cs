@@ -45,13 +45,10 @@ public sealed class GrowthTests : IDisposable
         await cluster.GrowAndLoseFirstMemberAsync();
     }
 
-    // 8a8ac4fc is the last release whose own new members could fail to join a forced cluster.
-    [Theory, External]
-    [InlineData("8a8ac4fc")]
-    [InlineData(null)]
-    public async Task New_members_join_a_cluster_that_a_release_has_forced_and_still_leads(string? commit)
+    [Fact, External]
+    public async Task New_members_join_a_cluster_that_a_release_has_forced_and_still_leads()
     {
-        string released = Requires.Release(commit);
+        string released = Requires.Release();
         await using RecoveredServers cluster = new(_folder.Path);
         await cluster.StartReleasedAsync(released);
         await cluster.FillAsync();

@@ -44,7 +44,7 @@ internal sealed class TcpMember : IAsyncDisposable
 
     public LogFormatRange Formats { get; init; } = LogFormatRange.First;
 
-    /// <summary>Provides and checks statements. The default is none, as in earlier builds.</summary>
+    /// <summary>Provides and checks statements. The default is none, as in a transport without a node.</summary>
     public IClusterIdentityTracker? Register { get; init; }
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
@@ -54,8 +54,6 @@ internal sealed class TcpMember : IAsyncDisposable
     public TimeSpan FrameTimeout { get; init; } = Until.WaitLimit;
 
     public TimeSpan SilenceTimeout { get; init; } = Until.WaitLimit;
-
-    public byte Features { get; init; } = WireFormat.SupportedFeatures;
 
     public bool LeaseReads { get; init; }
 
@@ -92,7 +90,6 @@ internal sealed class TcpMember : IAsyncDisposable
                 HandshakeTimeout = HandshakeTimeout,
                 FrameTimeout = FrameTimeout,
                 SilenceTimeout = SilenceTimeout,
-                FeatureFlags = Features,
                 UsesLeaseReads = LeaseReads,
                 UrgentReceiver = HasUrgentConnections ? Received : null,
                 ElectionTimeout = ElectionTimeout,

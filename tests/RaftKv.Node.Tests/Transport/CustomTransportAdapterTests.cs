@@ -28,6 +28,7 @@ public sealed class CustomTransportAdapterTests : IMembershipHandler
     private readonly RecordingReceiver _receiver = new();
     private readonly List<Datagram> _sent = [];
     private readonly List<Message> _sentMessages = [];
+    private readonly List<MemberNotice> _sentNotices = [];
     private readonly Dictionary<NodeId, LogFormatRange> _connectedPeers = [];
     private Predicate<Datagram> _isLost = static _ => false;
     private int _executedRequests;
@@ -147,6 +148,28 @@ public sealed class CustomTransportAdapterTests : IMembershipHandler
     }
 
     [Fact]
+    public void A_member_of_an_unsupported_release_exchanges_only_membership_notices_until_it_is_upgraded()
+    {
+        StartBoth();
+        Datagram hello = _sent.Last(static datagram => datagram is { Kind: ControlDatagramKind.Hello, From.Value: 2 });
+        _isLost = static _ => true;
+
+        Deliver(hello with { Bytes = hello.Bytes[..^sizeof(long)] });
+
+        Assert.False(IsHeardByOne());
+        Assert.Contains("Run 0.10 on all members", _adapters[One].DescribeUnreachablePeers(), StringComparison.Ordinal);
+        MemberNotice notice = new(default, LogIndex.Zero, IsCommitted: true, new Configuration([One, Two]));
+        _adapters[One].Send(new TimeoutNow { Header = new(default, One, Two, new Term(1)) });
+        _adapters[One].SendMembers(Two, notice);
+        _adapters[One].MembersHeard(Two, notice);
+        Assert.Equal((0, 1, 1), (_sentMessages.Count, _sentNotices.Count, _receiver.Notices.Count));
+
+        _isLost = static _ => false;
+        Start(Two);
+        Assert.True(IsHeardByOne());
+    }
+
+    [Fact]
     public void A_member_does_not_take_its_own_pause_for_the_silence_of_a_peer()
     {
         StartBoth();
@@ -213,7 +236,7 @@ public sealed class CustomTransportAdapterTests : IMembershipHandler
 
         Assert.Equal(
             "81" + "0000000000010000" + "0000000000000000" + "01" + "0100000000000000" + "01" + "0000000000000000" + "0700000000000000"
-                + "0100000000000000",
+                + "0100000000000000" + "0000000000000000" + "0100000000000000",
             Convert.ToHexString(_sent[0].Bytes.Span));
         Start(One);
         foreach (Datagram datagram in _sent.ToArray())
@@ -317,7 +340,7 @@ public sealed class CustomTransportAdapterTests : IMembershipHandler
 
         public void Announce(GroupId group, LogIndex applied) => throw new NotSupportedException();
 
-        public void SendMembers(NodeId to, MemberNotice notice) => throw new NotSupportedException();
+        public void SendMembers(NodeId to, MemberNotice notice) => test._sentNotices.Add(notice);
 
         public void SendRepair(NodeId to, RepairNotice notice) => throw new NotSupportedException();
 

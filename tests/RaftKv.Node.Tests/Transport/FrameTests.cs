@@ -80,7 +80,7 @@ public sealed class FrameTests
         HandshakeRequest read = HandshakeRequest.Decode(new ReadOnlySequence<byte>(body))!;
         Assert.Equal(("orders", new NodeId(1), new NodeId(2)), (read.ClusterId, read.From, read.To));
         Assert.Equal((ConnectionPurpose.Snapshot, WireFormat.VersionMax), (read.Purpose, read.WireVersionMax));
-        // The fields that earlier builds omit may be missing entirely: the address, which is empty here, and the formats.
+        // The last fields may be missing entirely: the address, which is empty here, and the formats.
         int[] missing = [body.Length - LogFormatRangeCodec.EncodedSize, body.Length - LogFormatRangeCodec.EncodedSize - 1];
         for (int length = 0; length < body.Length; length++)
             Assert.Equal(missing.Contains(length), HandshakeRequest.Decode(new ReadOnlySequence<byte>(body.AsMemory(0, length))) is not null);
@@ -142,23 +142,21 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void A_long_body_is_compressed_if_that_saves_space_and_the_peer_supports_it()
+    public void A_long_body_is_compressed_if_that_saves_space()
     {
         byte[] orderly = new byte[100_000];
         byte[] random = new byte[100_000];
         new SplittableRandom(1).NextBytes(random);
-        WireFormat agreed = Form with { FeatureFlags = WireFormat.CompressionFlag };
-        Assert.InRange(LengthOf(agreed, orderly), 1, 1000);
-        Assert.Equal(PeerFrameCodec.HeaderBytes + 100_000, LengthOf(agreed, random));
-        Assert.Equal(PeerFrameCodec.HeaderBytes + 100_000, LengthOf(Form, orderly));
-        Assert.Equal(PeerFrameCodec.HeaderBytes + 99, LengthOf(agreed, orderly[..99]));
+        Assert.InRange(LengthOf(orderly), 1, 1000);
+        Assert.Equal(PeerFrameCodec.HeaderBytes + 100_000, LengthOf(random));
+        Assert.Equal(PeerFrameCodec.HeaderBytes + 99, LengthOf(orderly[..99]));
 
-        static int LengthOf(WireFormat format, byte[] body)
+        static int LengthOf(byte[] body)
         {
             OutgoingFrameBuffer buffer = new();
             buffer.BeginFrame();
             buffer.Write(body);
-            buffer.EndFrame(FrameKind.Messages, format, compressionThresholdBytes: 100);
+            buffer.EndFrame(FrameKind.Messages, Form, compressionThresholdBytes: 100);
             return buffer.Length;
         }
     }

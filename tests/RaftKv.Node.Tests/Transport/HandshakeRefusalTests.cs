@@ -12,21 +12,10 @@ public sealed class HandshakeRefusalTests
     private static readonly WireFormat Format = WireFormat.ForHandshake("orders");
 
     [Theory]
-    [InlineData("it does not speak TLS", null, 1)]
-    [InlineData("it has another shared secret", null, 2)]
-    [InlineData("it says it is member 2, which is no other member here", null, 3)]
-    [InlineData("two processes say that they are member 2, one at 10.0.0.1:7001 and one that connects from 10.0.0.2", null, 4)]
-    [InlineData("member 2 has an empty data directory and does not belong to the cluster orders of member 1; add it", null, 5)]
-    [InlineData("it belongs to another cluster: member 1 holds the data of the cluster orders-2", null, 5)]
-    [InlineData("it belongs to another cluster: member 3 holds the data of the cluster orders-2", null, 0)]
-    [InlineData("it belongs to another cluster", null, 6)]
-    [InlineData("a frame is malformed", null, 7)]
-    [InlineData("it did not show that it knows the shared secret", null, 8)]
-    [InlineData("it serves no operators on this port", null, 9)]
-    [InlineData("its cluster has neither a shared secret nor certificates, so it serves no operators", null, 10)]
+    [InlineData("it does not speak TLS", null, 0)]
     [InlineData("any other words", 5, 5)]
     [InlineData("it has another shared secret", 0, 0)]
-    public async Task The_refusal_code_takes_precedence_over_the_text_of_an_earlier_release(string text, int? sent, int understood)
+    public async Task The_code_of_a_refusal_does_not_depend_on_its_text(string text, int? sent, int understood)
     {
         using Socket listener = Loopback.Bind();
         listener.Listen();

@@ -28,39 +28,19 @@ public sealed class SecretStretchingTests
         Assert.Equal(Prove(key, "raftkv connects", theirs, nonce, binding), proof);
     }
 
-    [Fact]
-    public async Task The_legacy_proof_is_withheld_until_a_member_of_an_earlier_release_has_authenticated()
+    [Theory]
+    [InlineData((int)ConnectionPurpose.Messages)]
+    [InlineData((int)ConnectionPurpose.Membership)]
+    [InlineData((int)ConnectionPurpose.Operator)]
+    public async Task An_acceptor_that_asks_for_the_unstretched_key_gets_no_proof(int purpose)
     {
         Requires.Tls();
-        TcpTransportOptions options = Options();
-        byte[] nonce = new byte[32];
-        Assert.Empty((await RespondAsync(options, nonce)).Proof);
 
-        options.LegacyAuthentication.OnLegacyMemberSeen();
-        (byte[] theirs, byte[] proof, byte[] binding) = await RespondAsync(options, nonce);
-
-        Assert.Equal(Prove(Plain, "raftkv connects", theirs, nonce, binding), proof);
-    }
-
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void Legacy_proofs_are_allowed_after_ten_seconds_unless_a_current_release_peer_was_seen(bool hasPeer)
-    {
-        ManualTime time = new();
-        time.Advance(TimeSpan.FromSeconds(1));
-        LegacyAuthenticationPolicy proofs = new(time);
-        if (hasPeer)
-            proofs.OnUpgradedMemberSeen();
-        Assert.False(proofs.MaySendLegacyProof(ConnectionPurpose.Discovery));
-
-        time.Advance(TimeSpan.FromSeconds(10));
-
-        Assert.Equal(!hasPeer, proofs.MaySendLegacyProof(ConnectionPurpose.Discovery));
+        Assert.Empty((await RespondAsync(Options(), nonce: new byte[32], (ConnectionPurpose)purpose)).Proof);
     }
 
     [Fact]
-    public async Task A_dialer_of_an_earlier_release_is_accepted()
+    public async Task A_dialer_that_offers_the_unstretched_key_is_refused_with_the_remedy()
     {
         Requires.Tls();
         await using TcpMember member = new(1) { SharedSecret = Secret };
@@ -68,14 +48,12 @@ public sealed class SecretStretchingTests
         await using NetworkStream plain = new(await Loopback.ConnectAsync(member.Address), ownsSocket: true);
         await using SslStream stream = new(plain, false, (_, shown, _, _) => shown is not null);
         await stream.AuthenticateAsClientAsync("");
-        byte[] binding = stream.RemoteCertificate!.GetCertHash(HashAlgorithmName.SHA256);
-        byte[] nonce = new byte[32];
 
-        await SendAsync(stream, nonce);
-        byte[] theirs = await ReceiveAsync(stream);
-        await SendAsync(stream, Prove(Plain, "raftkv connects", nonce, theirs, binding));
+        await SendAsync(stream, new byte[32]);
 
-        Assert.Equal(Prove(Plain, "raftkv accepts", nonce, theirs, binding), await ReceiveAsync(stream));
+        byte[] response = new byte[HandshakeRequest.BodyBytesMax];
+        int length = await stream.ReadAsync(response);
+        Assert.Contains("Run 0.10 on all members", Encoding.UTF8.GetString(response, 0, length), StringComparison.Ordinal);
     }
 
     private static TcpTransportOptions Options() => new()
@@ -85,12 +63,13 @@ public sealed class SecretStretchingTests
     };
 
     // Returns the dialer's nonce and proof, and the certificate's hash. The proof is empty if the dialer closed the connection instead.
-    private static async Task<(byte[] Nonce, byte[] Proof, byte[] Binding)> RespondAsync(TcpTransportOptions options, byte[] nonce)
+    private static async Task<(byte[] Nonce, byte[] Proof, byte[] Binding)> RespondAsync(
+        TcpTransportOptions options, byte[] nonce, ConnectionPurpose purpose = ConnectionPurpose.Messages)
     {
         using Socket listener = Loopback.Bind();
         listener.Listen();
         Task dialing = Task.Run(() =>
-            new PeerConnector(options, () => "").Connect(new NodeId(1), Loopback.AddressOf(listener), ConnectionPurpose.Messages, default));
+            new PeerConnector(options, () => "").Connect(new NodeId(1), Loopback.AddressOf(listener), purpose, default));
         await using SslStream stream = new(new NetworkStream(await listener.AcceptAsync(), ownsSocket: true));
         X509Certificate2 certificate = new CertificateChain("acceptor").WithKey;
         await stream.AuthenticateAsServerAsync(TlsKeyImporter.EnsureUsable(certificate));

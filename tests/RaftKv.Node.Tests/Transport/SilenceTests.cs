@@ -65,26 +65,6 @@ public sealed class SilenceTests : IAsyncDisposable
 
     [Long]
     [Fact]
-    public async Task An_idle_connection_to_a_build_without_keepalives_stays_open()
-    {
-        TcpMember one = Open(new TcpMember(1) { SilenceTimeout = Short });
-        TcpMember two = Open(new TcpMember(2) { Features = WireFormat.SupportedFeatures & ~WireFormat.KeepaliveFlag });
-        TcpMember three = Open(new TcpMember(3));
-        (FaultProxy toTwo, FaultProxy toThree) = (Open(new FaultProxy(two.Address, seed: 1)), Open(new FaultProxy(three.Address, seed: 1)));
-        two.Start((1, one.Address));
-        three.Start((1, one.Address));
-        one.Start((2, toTwo.EndPoint), (3, toThree.EndPoint));
-        await ArrivesAsync(one, two);
-        await ArrivesAsync(one, three);
-        long passed = toTwo.PassedBytes;
-        toThree.Faults = Stalled;
-        await Until.True(() => Reports(one, LostEvent, Silent), "the silence of a later build is noticed");
-        Assert.DoesNotContain(one.Log.LinesOf(LostEvent), line => line.Contains("member 2", StringComparison.Ordinal));
-        Assert.InRange(toTwo.PassedBytes - passed, 0, 1000);
-    }
-
-    [Long]
-    [Fact]
     public async Task A_fetch_from_a_frozen_member_fails_long_before_the_stall_timeout()
     {
         PatternSnapshotSource source = new(99, Position, 8 * SnapshotChunkCodec.ChunkBytesMax);
@@ -104,7 +84,7 @@ public sealed class SilenceTests : IAsyncDisposable
     {
         using ManualResetEventSlim disk = new();
         PatternSnapshotSource source = new(99, Position, 2 * SnapshotChunkCodec.ChunkBytesMax) { Reading = _ => disk.Wait(Until.WaitLimit) };
-        TcpMember one = Open(new TcpMember(1) { SilenceTimeout = 3 * Short, Features = 0 });
+        TcpMember one = Open(new TcpMember(1) { SilenceTimeout = 3 * Short });
         TcpMember two = Open(new TcpMember(2) { Snapshots = source });
         FaultProxy proxy = Open(new FaultProxy(two.Address, seed: 1));
         two.Start((1, one.Address));
@@ -113,8 +93,8 @@ public sealed class SilenceTests : IAsyncDisposable
         PatternSnapshotSink sink = new();
         one.Transport.FetchSnapshot(default, Order, sink);
         await Until.True(() => sink.Begins.Count > 0, "the fetch has begun");
-        long passed = proxy.PassedBytes;
-        await Until.True(() => proxy.PassedBytes > passed + 4 * PeerFrameCodec.HeaderBytes, "the member is asked whether it runs");
+        int accepted = proxy.ConnectionCount;
+        await Until.True(() => proxy.ConnectionCount > accepted, "the member is asked whether it runs");
         disk.Set();
         Assert.Null(await sink.Ended.WaitAsync(Until.WaitLimit));
         Assert.Equal([0], sink.Begins);

@@ -36,11 +36,12 @@ public sealed class SplitBrainNoticeTests
     }
 
     [Theory]
-    [InlineData("090000000000000000", null)]
-    [InlineData("090000000000000000" + "0700000000000000", 7L)]
-    public void A_statement_of_an_earlier_release_has_no_digest(string encoded, long? digest)
+    [InlineData("090000000000000000", true)]
+    [InlineData("090000000000000000" + "0700000000000000", true)]
+    [InlineData("090000000000000000" + "0700000000000000" + "0100000000000000", false)]
+    public void A_statement_without_a_sequence_is_from_an_unsupported_release(string encoded, bool isUnsupported)
     {
         Assert.True(MemberIdentityInfo.TryDecode(Convert.FromHexString(encoded), out MemberIdentityInfo? statement));
-        Assert.Equal(digest, statement!.OriginsDigest);
+        Assert.Equal(isUnsupported, statement!.IsFromUnsupportedRelease);
     }
 }

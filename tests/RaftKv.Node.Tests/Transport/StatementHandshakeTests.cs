@@ -1,4 +1,5 @@
 using RaftKv.Node.Tests.Support;
+using RaftKv.Node.Transport;
 using RaftKv.Node.Workers;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -13,7 +14,7 @@ public sealed class StatementHandshakeTests
     private const string Identified = "voters=(1 2) incarnations=(1:1 2:2) format=3.1 identity=";
 
     [Fact]
-    public async Task A_member_of_a_build_without_statements_connects_in_both_directions()
+    public async Task A_transport_without_statements_connects_in_both_directions()
     {
         await using TcpMember one = new(1) { Register = Register(1, identity: 7) };
         await using TcpMember former = new(2);
@@ -22,6 +23,37 @@ public sealed class StatementHandshakeTests
         await Until.True(() => one.Log.LinesOf(20).Length == 1 && one.Log.LinesOf(22).Length == 1, "they are connected both ways");
         Assert.Empty(one.Log.LinesOf(23));
         Assert.Empty(former.Log.LinesOf(23));
+    }
+
+    [Theory]
+    [InlineData((int)ConnectionPurpose.Messages)]
+    [InlineData((int)ConnectionPurpose.Snapshot)]
+    [InlineData((int)ConnectionPurpose.Membership)]
+    public async Task A_hello_without_a_sequence_is_refused_and_still_prevents_a_second_cluster(int purpose)
+    {
+        ClusterIdentityTracker tracker = Register(1, identity: 7);
+        await using TcpMember one = new(1) { Register = tracker };
+        await using TcpMember two = new(2);
+        one.Start((2, two.Address));
+        WireFormat format = WireFormat.ForHandshake("orders");
+        OutgoingFrameBuffer hello = new(format);
+        hello.AddFrame(FrameKind.Hello, new HandshakeRequest
+        {
+            ClusterId = "orders",
+            From = two.Id,
+            To = one.Id,
+            Purpose = (ConnectionPurpose)purpose,
+            IdentityInfo = Register(2, identity: 7).GetOwnIdentityToSend(one.Id),
+        }.Encode().AsSpan(..^sizeof(long)));
+        using PeerConnection connection = PeerConnection.FromSocket(await Loopback.ConnectAsync(one.Address), 0);
+
+        connection.Send(hello.WrittenMemory.Span);
+
+        FrameReader.Read(connection, format, HandshakeRequest.BodyBytesMax, out FrameKind kind, out byte[] body);
+        Assert.Equal(FrameKind.Refusal, kind);
+        HandshakeRefusal refusal = HandshakeRefusal.Receive(connection, format, body);
+        Assert.Equal((HandshakeRefusal.UnsupportedRelease.Text, HandshakeRefusalCode.HasCluster), (refusal.TextWithoutPrefix, refusal.Code));
+        Assert.Equal(purpose == (int)ConnectionPurpose.Messages, tracker.WhenDialedByMemberWithData.IsCompleted);
     }
 
     [Fact]

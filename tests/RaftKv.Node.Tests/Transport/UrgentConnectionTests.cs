@@ -72,23 +72,6 @@ public sealed class UrgentConnectionTests
         Assert.Single(former.Log.LinesOf(AcceptedEvent));
     }
 
-    [Fact, Long]
-    public async Task A_peer_that_was_rolled_back_behind_a_silent_main_connection_gets_no_urgent_one()
-    {
-        await using TcpMember one = new(1) { HasUrgentConnections = true, SilenceTimeout = TimeSpan.FromSeconds(2) };
-        await using TcpMember two = new(2) { HasUrgentConnections = true }, former = new(2);
-        await using TcpRelay address = new(two.Address.Port);
-        two.Start((1, one.Address));
-        one.Start((2, AddressOf(address)));
-        await Until.True(() => one.Transport.PeerFormats.Count == 1, "the main connection is open");
-
-        address.Replace(former.Address.Port);
-        former.Start((1, one.Address));
-        await SendUntilAsync(one, () => !former.Received.Messages.IsEmpty, "the main connection is replaced");
-
-        Assert.Empty(former.Log.LinesOf(RefusedEvent));
-    }
-
     // A peer's urgent handshake follows its main one, so each peer still needs only one slot.
     [Fact]
     public async Task As_many_peers_as_there_are_handshake_slots_open_both_connections_at_once_from_one_address()

@@ -1,5 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
+using RaftKv.Backups;
+using RaftKv.Encryption;
 
 namespace RaftKv.Tests.Backups;
 
@@ -158,6 +160,19 @@ public sealed class EncryptionTests : IAsyncDisposable
         await _site.OpenAsync(Empty(New, _site.Newest with { AllowsPlainFiles = true }));
 
         Assert.Single(_site.Log.Lines, line => line.Contains("is not encrypted", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_member_with_a_key_reports_the_plain_files_of_a_leader_without_one()
+    {
+        Requires.BackupEncryption();
+        KeyValueStore store = await OpenAsync(null, null);
+        await Site.SavedAsync(store);
+        BackupState state = BackupState.Decode((await store.Records.GetAsync(BackupState.RecordName))!.Value.ToArray());
+
+        Assert.Null(BackupEncryptionKeyValidator.FindMismatch(state, BackupKeyRing.None));
+        Assert.StartsWith(
+            "The backups are not encrypted", BackupEncryptionKeyValidator.FindMismatch(state, new BackupKeyRing(New, null)), StringComparison.Ordinal);
     }
 
     [Theory]

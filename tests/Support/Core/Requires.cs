@@ -9,7 +9,7 @@ internal static class Requires
     /// <summary>Whether eng/run-on emulates Windows.</summary>
     public static bool IsWine { get; } = Environment.GetEnvironmentVariable("RAFTKV_EMULATOR") == "windows";
 
-    /// <summary>Whether the tests check every release, as in eng/release.sh (tests/Released/README.md).</summary>
+    /// <summary>Whether the tests open the data of every release, as in eng/release.sh (tests/Released/README.md).</summary>
     public static bool ChecksAllReleases { get; } = Environment.GetEnvironmentVariable("RAFTKV_ALL_RELEASES") == "1";
 
     /// <summary>Skips under Wine only. On Windows, the test runs.</summary>
@@ -29,9 +29,7 @@ internal static class Requires
     {
         string variable = commit is null ? "RAFTKV_LAST_RELEASE" : $"RAFTKV_RELEASE_{commit.ToUpperInvariant()}";
         string? program = Environment.GetEnvironmentVariable(variable);
-        // .ci/allowed-skips accepts only a reason with this addition, so any other missing build fails the run.
-        string excuse = commit is null || ChecksAllReleases ? "" : " Only eng/release.sh builds older releases.";
-        Assert.SkipWhen(string.IsNullOrEmpty(program), $"{variable} does not name the RaftKv.Cli.dll of that release.{excuse}");
+        Assert.SkipWhen(string.IsNullOrEmpty(program), $"{variable} does not name the RaftKv.Cli.dll of that release.");
         return program;
     }
 

@@ -35,7 +35,7 @@ internal sealed class MemberAutopilot(
     public bool IsExitAllowedByLeader => !HasAutomaticMembership || _isExitAllowedByLeader;
 
     /// <summary>Whether this member's exit may cost the cluster its quorum, and waiting for a replacement could prevent that.</summary>
-    /// <remarks>The member also checks this locally, because the leader may be missing, newly elected or of an earlier release.</remarks>
+    /// <remarks>The member also checks this locally, because the leader may be missing or newly elected.</remarks>
     public bool IsNeededForQuorum => CanHandOverVoterRole && ReportForThisSession is not { HasQuorumWithoutMember: true };
 
     /// <summary>Whether no handover is pending, either of this member's voter role or of the leadership.</summary>

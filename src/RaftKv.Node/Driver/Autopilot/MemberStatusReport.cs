@@ -17,17 +17,14 @@ internal sealed record MemberStatusReport(long SessionId, bool IsStopping, strin
     private const int HasUptimeFlag = 4;
 
     /// <summary>Whether the member is shutting down but still serves its application's requests, so that it must remain a member.</summary>
-    /// <remarks>
-    /// Release 0.1 does not know this flag and removes every learner that is stopping. A draining member therefore sets <see cref="IsStopping"/>
-    /// only while it is a voter.
-    /// </remarks>
+    /// <remarks>A draining member also sets <see cref="IsStopping"/> while it is a voter.</remarks>
     public bool IsDraining { get; init; }
 
     /// <inheritdoc cref="DriverAutopilotOptions.PodOrdinal"/>
     public int? PodOrdinal { get; init; }
 
     /// <summary>For how many election timeouts this process has been in contact with a leader, apart from elections.</summary>
-    /// <remarks>It has two bytes, because earlier releases take any four bytes after the zone for an ordinal.</remarks>
+    /// <remarks>It has two bytes, because any four bytes after the zone are the ordinal.</remarks>
     public ushort UptimeInElectionTimeouts { get; init; }
 
     public bool IsShuttingDown => IsStopping || IsDraining;

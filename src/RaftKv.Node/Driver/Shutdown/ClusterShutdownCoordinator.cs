@@ -76,7 +76,7 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
         && (!CurrentConfiguration.IsJoint || HasRunningQuorum(CurrentConfiguration.VotersOutgoing)));
 
     // Whether to wait for further shutdown notices, because replicas that are stopped together get their signals moments apart. A member that stops
-    // alone waits only briefly for responses: members that are down, or of an earlier release, never respond.
+    // alone waits only briefly for responses: members that are down never respond.
     private bool AwaitsMoreAnnouncements => _phaseTracker.Peers.Any(_phaseTracker.IsShuttingDown)
         ? !AreAllPeersStopping && NowTick - _drainStartTick < _options.ElectionTicks
         : _phaseTracker.PeersInPhase(null).Any() && NowTick - _drainStartTick < _options.ElectionTicks / 3;

@@ -20,7 +20,7 @@ internal readonly struct ShutdownAnnouncement(long session, ShutdownPhase phase,
     /// <summary>The sender's shutdown phase.</summary>
     public ShutdownPhase Phase => phase;
 
-    /// <summary>The members that have announced their own shutdown to the sender. Earlier releases send none.</summary>
+    /// <summary>The members that have announced their own shutdown to the sender.</summary>
     public ReadOnlySpan<NodeId> StoppingPeers => stoppingPeers.Span;
 
     public byte[] Encode()

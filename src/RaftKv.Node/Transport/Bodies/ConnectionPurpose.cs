@@ -14,7 +14,7 @@ internal enum ConnectionPurpose : byte
 
     /// <summary>
     /// Checks which process is at a member's address; the welcome identifies it. The hello carries the address of another process that claims to be
-    /// that member. If they are different processes, the claimant's statement follows. Used only with builds that send statements.
+    /// that member. If they are different processes, the claimant's statement follows.
     /// </summary>
     Presence = 4,
 

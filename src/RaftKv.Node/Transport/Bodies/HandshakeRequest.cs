@@ -25,7 +25,7 @@ namespace RaftKv.Node.Transport;
 /// 22+n+m      8  the log formats that the sender's build supports (LogFormatRangeCodec)
 /// 30+n+m      k  the sender's process and the clusters of its directory (MemberIdentityInfo)
 /// </code>
-/// Earlier builds end after the name, the address or the formats. Trailing bytes are ignored, so that later builds can append fields.
+/// The fields after the name may be missing. Trailing bytes are ignored, so that later builds can append fields.
 /// </remarks>
 internal sealed class HandshakeRequest
 {
@@ -54,7 +54,7 @@ internal sealed class HandshakeRequest
     /// <summary>The log formats that the sender's build supports.</summary>
     public LogFormatRange SupportedLogFormats { get; init; } = LogFormatRange.First;
 
-    /// <summary>The sender's statement about its process and its directory, or null if its build sends none.</summary>
+    /// <summary>The sender's statement about its process and its directory, or null if it sends none.</summary>
     public MemberIdentityInfo? IdentityInfo { get; init; }
 
     public byte[] Encode()

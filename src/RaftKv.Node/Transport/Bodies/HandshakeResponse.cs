@@ -6,10 +6,10 @@ namespace RaftKv.Node.Transport;
 /// <param name="WireVersion">The highest version that both sides support.</param>
 /// <param name="FeatureFlags">The features offered in the hello that the acceptor supports too.</param>
 /// <param name="SupportedLogFormats">The log formats that the acceptor's build supports.</param>
-/// <param name="IdentityInfo">The acceptor's statement about its process and its directory, or null if its build sends none.</param>
+/// <param name="IdentityInfo">The acceptor's statement about its process and its directory, or null if it sends none.</param>
 /// <remarks>
-/// <c>version: 1 byte, features: 1 byte, formats: 8 bytes</c> (<see cref="LogFormatRangeCodec"/>), then the <see cref="MemberIdentityInfo"/>. Earlier
-/// builds omit one or both of the last two. Trailing bytes are ignored, so that later versions can append fields.
+/// <c>version: 1 byte, features: 1 byte, formats: 8 bytes</c> (<see cref="LogFormatRangeCodec"/>), then the <see cref="MemberIdentityInfo"/>. The
+/// last two may be missing. Trailing bytes are ignored, so that later versions can append fields.
 /// </remarks>
 internal readonly record struct HandshakeResponse(
     byte WireVersion, byte FeatureFlags, LogFormatRange SupportedLogFormats, MemberIdentityInfo? IdentityInfo = null)

@@ -4,8 +4,8 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Identifies a member's process and the clusters that its directory belongs to. It follows the formats in the hello and the welcome. Earlier builds
-/// omit it.
+/// Identifies a member's process and the clusters that its directory belongs to. It follows the formats in the hello and the welcome. Operators,
+/// lookups and a <see cref="TcpTransport"/> without a node omit it.
 /// </summary>
 /// <param name="ProcessInstanceId">A random, nonzero number for each process. It distinguishes two processes that use the same member ID.</param>
 /// <param name="Groups">The groups for which the directory has committed data, at most <see cref="GroupsPerHandshakeMax"/>.</param>
@@ -17,16 +17,21 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
 
     private const int FixedFieldsBytes = sizeof(long) + 1;
     private const int BytesPerGroup = 3 * sizeof(long);
+    private const int TrailerBytes = 2 * sizeof(long);
 
-    /// <summary>
-    /// The digest of the sender's origins, in 8 bytes after the groups. Null if its build does not respond to a <see cref="SplitBrainNotice"/>.
-    /// </summary>
-    public long? OriginsDigest { get; init; }
+    /// <summary>The digest of the sender's origins, in 8 bytes after the groups.</summary>
+    public long OriginsDigest { get; init; }
 
-    /// <summary>Numbers the statements of one process, in 8 bytes after the digest. 0 if its build does not number them.</summary>
+    /// <summary>Numbers the statements of one process from 1, in 8 bytes after the digest.</summary>
     public long Sequence { get; init; }
 
-    private int TrailerBytes => OriginsDigest is null ? 0 : Sequence == 0 ? sizeof(long) : 2 * sizeof(long);
+    /// <summary>Whether the sender runs release 0.9 or earlier, whose statements end before the sequence.</summary>
+    public bool IsFromUnsupportedRelease => Sequence == 0;
+
+    /// <summary>Whether the handshake refuses the sender of a statement for its release.</summary>
+    /// <remarks>An operator's tool works with any release. <see cref="DiscoveryProbeProtocol"/> refuses a probe after the handshake.</remarks>
+    public static bool IsRefusedAtHandshake(MemberIdentityInfo? info, ConnectionPurpose purpose) =>
+        info is { IsFromUnsupportedRelease: true } && purpose is not (ConnectionPurpose.Operator or ConnectionPurpose.Discovery);
 
     /// <summary>Whether the same process has made the other statement later. Two connections can deliver them in either order.</summary>
     public bool IsOlderThan(MemberIdentityInfo? other) => other?.ProcessInstanceId == ProcessInstanceId && Sequence < other.Sequence;
@@ -42,7 +47,7 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
     }
 
     public static int EncodedSize(MemberIdentityInfo? info) =>
-        info is null ? 0 : FixedFieldsBytes + info.Groups.Count * BytesPerGroup + info.TrailerBytes;
+        info is null ? 0 : FixedFieldsBytes + info.Groups.Count * BytesPerGroup + TrailerBytes;
 
     public static void Encode(Span<byte> destination, MemberIdentityInfo? info)
     {
@@ -58,11 +63,8 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
             BinaryPrimitives.WriteInt64LittleEndian(destination[16..], groupInfo.Incarnation);
             destination = destination[BytesPerGroup..];
         }
-        if (info.OriginsDigest is not { } digest)
-            return;
-        BinaryPrimitives.WriteInt64LittleEndian(destination, digest);
-        if (info.Sequence != 0)
-            BinaryPrimitives.WriteInt64LittleEndian(destination[sizeof(long)..], info.Sequence);
+        BinaryPrimitives.WriteInt64LittleEndian(destination, info.OriginsDigest);
+        BinaryPrimitives.WriteInt64LittleEndian(destination[sizeof(long)..], info.Sequence);
     }
 
     /// <summary>Reads the statement that follows the formats, or null if there is none. Returns false if it is truncated.</summary>
@@ -85,8 +87,8 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
         ReadOnlySpan<byte> trailer = source[(FixedFieldsBytes + groups.Length * BytesPerGroup)..];
         info = new MemberIdentityInfo(BinaryPrimitives.ReadInt64LittleEndian(source), groups)
         {
-            OriginsDigest = BinaryPrimitives.TryReadInt64LittleEndian(trailer, out long digest) ? digest : null,
-            Sequence = trailer.Length >= 2 * sizeof(long) ? BinaryPrimitives.ReadInt64LittleEndian(trailer[sizeof(long)..]) : 0,
+            OriginsDigest = BinaryPrimitives.TryReadInt64LittleEndian(trailer, out long digest) ? digest : 0,
+            Sequence = trailer.Length >= TrailerBytes ? BinaryPrimitives.ReadInt64LittleEndian(trailer[sizeof(long)..]) : 0,
         };
         return true;
     }

@@ -11,7 +11,7 @@ namespace RaftKv.Node.Transport;
 /// <code>group: 8, kind: 1, member: 8, member replaced or 0: 8, length of the address or 0: 1, the address in ASCII</code>
 /// Kinds 1 to 5 are configuration changes: add a learner, remove, add a witness, join and move. Kind 6 activates the newest log format and
 /// has no member. Kind 7 looks up the member at the address, which the response returns in its leader field. Kind 9 makes the member the
-/// leader. If both sides support the leader's checks, kind 8 promotes a learner that has caught up, and the flag 0x80 forces a change.
+/// leader. Kind 8 promotes a learner that has caught up, and the flag 0x80 forces a change.
 /// </remarks>
 internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
 {
@@ -19,16 +19,12 @@ internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
 
     private const int FixedFieldsBytes = 26;
 
-    /// <summary>Encodes the body.</summary>
-    /// <param name="supportsSafetyChecks">
-    /// Whether the peer supports the leader's quorum and catch-up checks. If not, it is sent the plain change.
-    /// </param>
-    public byte[] Encode(bool supportsSafetyChecks = true)
+    public byte[] Encode()
     {
         string address = Change.Address ?? "";
         byte[] body = new byte[FixedFieldsBytes + address.Length];
         BinaryPrimitives.WriteInt64LittleEndian(body, Group.Value);
-        body[8] = supportsSafetyChecks ? Change.WireKindWithFlags : (byte)Change.Kind;
+        body[8] = Change.WireKindWithFlags;
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(9), Change.Node.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(17), Change.ReplacedNode.Value);
         body[25] = (byte)address.Length;

@@ -18,16 +18,12 @@ internal sealed record MembershipResponse(MembershipResponseStatus Status, NodeI
 
     private const int FixedFieldsBytes = 10;
 
-    /// <summary>Encodes the body.</summary>
-    /// <param name="supportsSafetyChecks">
-    /// Whether the peer knows the verdicts of the leader's quorum and catch-up checks. If not, they are sent as Refused.
-    /// </param>
-    public byte[] Encode(bool supportsSafetyChecks = true)
+    public byte[] Encode()
     {
         byte[] reason = Encoding.UTF8.GetBytes(Reason);
         int reasonOffset = FixedFieldsBytes + LeaderAddress.Length;
         byte[] body = new byte[Math.Min(BodyBytesMax, reasonOffset + reason.Length)];
-        body[0] = (byte)(supportsSafetyChecks || Status < MembershipResponseStatus.Unhealthy ? Status : MembershipResponseStatus.Refused);
+        body[0] = (byte)Status;
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(1), Leader.Value);
         body[9] = (byte)LeaderAddress.Length;
         Encoding.ASCII.GetBytes(LeaderAddress, body.AsSpan(FixedFieldsBytes));

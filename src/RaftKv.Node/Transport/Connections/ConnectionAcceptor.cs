@@ -81,22 +81,6 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    /// <summary>
-    /// Called when a peer is reachable again. If its build has no keepalive, its own connection may wait minutes for the kernel's next
-    /// retransmission. Closing that connection makes the peer reconnect now.
-    /// </summary>
-    public void CloseIdleConnections(NodeId peer)
-    {
-        lock (_lock)
-        {
-            foreach ((NodeId from, ConnectionPurpose purpose, PeerConnection connection) in _establishedConnections)
-            {
-                if (from == peer && purpose == ConnectionPurpose.Messages && connection.TimeSinceLastReceive >= options.SilenceTimeout / 2)
-                    connection.Close("it was idle while the member was unreachable");
-            }
-        }
-    }
-
     private void Accept(Socket listener, CancellationToken stopping)
     {
         Socket? socket = null;
@@ -178,8 +162,6 @@ internal sealed class ConnectionAcceptor(
         PeerConnection connection, (HandshakeRequest?, HandshakeRefusal?) helloResult, string remoteAddress, CancellationToken stopping)
     {
         (HandshakeRequest? hello, HandshakeRefusal? refusal) = helloResult;
-        if (connection.UsedLegacySecretProof && hello?.Purpose != ConnectionPurpose.Operator)
-            options.LegacyAuthentication.OnLegacyMemberSeen();
         string? certificateUriError = hello is null
             ? null
             : TlsHandshake.ValidateCertificateUris(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);
@@ -266,7 +248,7 @@ internal sealed class ConnectionAcceptor(
             HandshakeRefusal.Send(connection, _handshakeFormat, refusal.Text, refusal.Code);
             return;
         }
-        int features = (hello!.FeatureFlags & options.FeatureFlags) | (options.UrgentReceiver is null ? 0 : WireFormat.UrgentConnectionFlag);
+        int features = (hello!.FeatureFlags & WireFormat.SupportedFeatures) | (options.UrgentReceiver is null ? 0 : WireFormat.UrgentConnectionFlag);
         HandshakeResponse handshakeResponse = new(
             Math.Min(hello.WireVersionMax, WireFormat.VersionMax), (byte)features, options.Formats,
             options.IdentityTracker?.GetOwnIdentityToSend(hello.From));

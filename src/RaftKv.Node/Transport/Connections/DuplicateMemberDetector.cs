@@ -10,7 +10,7 @@ namespace RaftKv.Node.Transport;
 /// </summary>
 /// <remarks>
 /// Each process has a random number (<see cref="MemberIdentityInfo.ProcessInstanceId"/>). A restarted member has a new one too, so the recorded
-/// address is probed, and the dialer is accepted unless another process responds there. Earlier builds send no such number and are accepted. With
+/// address is probed, and the dialer is accepted unless another process responds there. A dialer without a statement is accepted. With
 /// <c>Peers</c>, a process must be at the known address, because a copy from another deployment may dial while the member restarts.
 /// </remarks>
 /// <param name="options">The transport's options.</param>
@@ -52,7 +52,6 @@ internal sealed class DuplicateMemberDetector(
             MemberIdentityInfo.AddFrame(frames, claimedIdentity);
             connection.Send(frames.WrittenMemory.Span);
 
-            // Do not change the beginning of this text: release 0.1 matches on it.
             return new($"two processes say that they are member {hello.From}, one at {recordedAddress} and one that connects from "
                 + $"{ConnectionLogger.HostOf(remoteAddress)}; {IdentityConflictDetector.DuplicateMemberAdvice}",
                 HandshakeRefusalCode.DuplicateMember);

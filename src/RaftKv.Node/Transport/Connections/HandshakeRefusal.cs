@@ -1,17 +1,21 @@
 using System.Net.Sockets;
 using System.Text;
-using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
 /// <summary>Why a connection was not established: a text for people, and a code for decisions.</summary>
 /// <param name="Text">The reason, for the log.</param>
 /// <param name="Code">Its kind.</param>
-/// <remarks>The code travels in a frame of its own after the text, because earlier releases compare the whole text and read nothing more.</remarks>
+/// <remarks>The code travels in a frame of its own after the text.</remarks>
 internal sealed record HandshakeRefusal(string Text, HandshakeRefusalCode Code = HandshakeRefusalCode.Other)
 {
     /// <summary>The prefix of a reason that the peer sent.</summary>
     public const string PeerRefusalTextPrefix = "it refused us: ";
+
+    /// <summary>The refusal of a member that is too old. Both sides log the same text.</summary>
+    public static HandshakeRefusal UnsupportedRelease { get; } = new(
+        "one side runs RaftKv 0.9 or earlier, and the other 0.11 or later. Run 0.10 on all members before you upgrade any of them further",
+        HandshakeRefusalCode.UnsupportedRelease);
 
     /// <summary>Whether the other side sent it.</summary>
     public bool WasSentByPeer { get; private init; }
@@ -69,37 +73,8 @@ internal sealed record HandshakeRefusal(string Text, HandshakeRefusalCode Code =
         PeerRefusalTextPrefix + string.Concat(Encoding.UTF8.GetString(body).Select(character => char.IsControl(character) ? ' ' : character));
 
     /// <summary>Reads the rest of a handshake's refusal, whose first frame has arrived.</summary>
-    /// <param name="connection">The connection.</param>
-    /// <param name="format">The format of the handshake.</param>
-    /// <param name="body">The body of the first frame.</param>
-    /// <param name="self">This member.</param>
-    /// <param name="peer">The member that was dialed, if a specific one was.</param>
-    public static HandshakeRefusal Receive(PeerConnection connection, WireFormat format, byte[] body, NodeId self, NodeId peer)
-    {
-        string text = DecodeText(body);
-        return new HandshakeRefusal(text, ReadCode(connection, format) ?? CodeFromLegacyText(text[PeerRefusalTextPrefix.Length..], self, peer))
-        {
-            WasSentByPeer = true,
-        };
-    }
-
-    /// <summary>Derives the code from the refusal text of release 0.1, which sends no code.</summary>
-    /// <remarks>Those releases also act on these texts, so this build must keep sending them unchanged.</remarks>
-    public static HandshakeRefusalCode CodeFromLegacyText(string text, NodeId self, NodeId peer) => text switch
-    {
-        "it does not speak TLS" => HandshakeRefusalCode.TlsRequired,
-        "it has another shared secret" => HandshakeRefusalCode.WrongSecret,
-        "it belongs to another cluster" => HandshakeRefusalCode.WrongCluster,
-        "a frame is malformed" => HandshakeRefusalCode.Malformed,
-        "it did not show that it knows the shared secret" => HandshakeRefusalCode.SecretMissing,
-        "it serves no operators on this port" => HandshakeRefusalCode.OperatorsNotServed,
-        "its cluster has neither a shared secret nor certificates, so it serves no operators" => HandshakeRefusalCode.Unsecured,
-        _ when text == $"it says it is member {self}, which is no other member here" => HandshakeRefusalCode.NotAPeer,
-        _ when text.StartsWith($"two processes say that they are member {self}, ", StringComparison.Ordinal) => HandshakeRefusalCode.DuplicateMember,
-        _ when text.Contains("has an empty data directory and does not belong to the cluster", StringComparison.Ordinal)
-            || text.Contains($"member {peer} holds the data of the cluster", StringComparison.Ordinal) => HandshakeRefusalCode.HasCluster,
-        _ => HandshakeRefusalCode.Other,
-    };
+    public static HandshakeRefusal Receive(PeerConnection connection, WireFormat format, byte[] body) =>
+        new(DecodeText(body), ReadCode(connection, format) ?? HandshakeRefusalCode.Other) { WasSentByPeer = true };
 
     private static HandshakeRefusalCode? ReadCode(PeerConnection connection, WireFormat format)
     {
@@ -110,7 +85,7 @@ internal sealed record HandshakeRefusal(string Text, HandshakeRefusalCode Code =
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
-            // No code follows: earlier releases may reset the connection after the text.
+            // The connection broke after the text, which is still the best reason to report.
             return null;
         }
     }

@@ -44,14 +44,15 @@ internal enum HandshakeRefusalCode : byte
     /// <summary>The refusing node requires a certificate, and the other side has none of its own.</summary>
     CertificateMissing = 12,
 
+    /// <summary>One side runs release 0.9 or earlier.</summary>
+    UnsupportedRelease = 13,
+
     /// <summary>The TLS handshake failed. This code and the following ones are determined locally by the dialer.</summary>
     TlsFailed = 128,
 
     /// <summary>The peer accepted the connection, but did not finish the handshake in time.</summary>
     NoResponse = 129,
 
-    /// <summary>
-    /// The other side claims to be of an earlier release, and has not proved the secret yet (<see cref="LegacyAuthenticationPolicy"/>).
-    /// </summary>
+    /// <summary>The peer asks for a proof with the unstretched secret, as only unsupported releases do.</summary>
     ProofWithheld = 130,
 }

@@ -37,13 +37,23 @@ internal static class HandshakeRequestReader
     public static EndPoint? AddressOfUnknownPeer(HandshakeRequest hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
     {
         bool isUnknownPeer = hello.Purpose is not (ConnectionPurpose.Membership or ConnectionPurpose.Operator) && hello.ClusterId == options.ClusterId
-            && hello.To == options.Self && hello.From != options.Self
+            && hello.To == options.Self && hello.From != options.Self && hello.IdentityInfo is not { IsFromUnsupportedRelease: true }
             && !isPeer(hello.From) && options.IdentityTracker?.FindClusterMismatch(hello.From, hello.IdentityInfo) is null;
         return isUnknownPeer && MemberEndPoint.TryParse(hello.AdvertisedAddress, out EndPoint? address) ? address : null;
     }
 
     /// <summary>Returns the reason to reject a hello, or null to accept it.</summary>
     public static HandshakeRefusal? Validate(HandshakeRequest hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
+    {
+        // Check an unsupported member's hello too. Its statement keeps this member from bootstrapping a second cluster, and the code does the
+        // same for it.
+        HandshakeRefusal? refusal = CheckAndRecord(hello, options, isPeer);
+        return !MemberIdentityInfo.IsRefusedAtHandshake(hello.IdentityInfo, hello.Purpose) ? refusal
+            : options.IdentityTracker?.ExistingClusterMessage is null ? HandshakeRefusal.UnsupportedRelease
+            : HandshakeRefusal.UnsupportedRelease with { Code = HandshakeRefusalCode.HasCluster };
+    }
+
+    private static HandshakeRefusal? CheckAndRecord(HandshakeRequest hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
     {
         if (hello.ClusterId != options.ClusterId)
             return new($"it belongs to cluster {hello.ClusterId}, this is {options.ClusterId}");

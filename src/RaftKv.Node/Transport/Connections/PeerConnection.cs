@@ -50,9 +50,6 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
     /// <summary>Why this side or its stream closed the connection, or null if neither did.</summary>
     public string? CloseReason => _closeReason ?? _rawStream.FailureReason;
 
-    /// <summary>Whether the shared secret was proved with its unstretched key, as earlier releases do.</summary>
-    public bool UsedLegacySecretProof { get; set; }
-
     /// <summary>Whether this side has sent a refusal.</summary>
     public bool HasSentRefusal { get; set; }
 

@@ -87,7 +87,7 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
             using CancellationTokenRegistration cancelRegistration = linkedCancellation.Token.UnsafeRegister(
                 static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
             HandshakeRefusal? handshakeRefusal = NegotiateTls(connection, dialedAddress, settings)
-                ?? _secretHandshake.AuthenticateAsDialer(connection, settings.Purpose, settings.UsesPreviousSecret)
+                ?? _secretHandshake.AuthenticateAsDialer(connection, settings.UsesPreviousSecret)
                 ?? ExchangeHello(connection, settings.Peer, settings.Purpose, settings.ClaimedAddress);
             if (handshakeRefusal is not null)
             {
@@ -99,10 +99,6 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
             // Request connections get twice the timeout, so that one lost keepalive probe does not break them.
             if (settings.Purpose != ConnectionPurpose.Messages)
                 connection.EnableTcpKeepalive(2 * options.SilenceTimeout);
-            if (connection.UsedLegacySecretProof)
-                options.LegacyAuthentication.OnLegacyMemberSeen();
-            else if (settings.Purpose == ConnectionPurpose.Messages)
-                options.LegacyAuthentication.OnUpgradedMemberSeen();
             return (connection, null);
         }
         catch (Exception e)
@@ -156,7 +152,7 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
             From = options.Self,
             To = peer,
             Purpose = purpose,
-            FeatureFlags = (byte)(options.FeatureFlags | (options.UsesLeaseReads ? WireFormat.LeaseReadsFlag : 0)),
+            FeatureFlags = (byte)(WireFormat.SupportedFeatures | (options.UsesLeaseReads ? WireFormat.LeaseReadsFlag : 0)),
             AdvertisedAddress = claimedAddress ?? getOwnAddress(),
             SupportedLogFormats = options.Formats,
             IdentityInfo = options.IdentityTracker?.GetOwnIdentityToSend(peer),
@@ -166,7 +162,7 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
         switch (status, kind)
         {
             case (FrameReadStatus.Done, FrameKind.Refusal):
-                HandshakeRefusal refusal = HandshakeRefusal.Receive(connection, _handshakeFormat, body, options.Self, peer);
+                HandshakeRefusal refusal = HandshakeRefusal.Receive(connection, _handshakeFormat, body);
                 if (refusal.Code == HandshakeRefusalCode.DuplicateMember)
                     options.IdentityTracker?.ReportDuplicateMemberId($"member {peer} at {connection.RemoteAddress} is connected to the other one");
                 options.IdentityTracker?.RecordHandshakeResponse(
@@ -177,6 +173,9 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
                 connection.PeerLogFormats = handshakeResponse.SupportedLogFormats;
                 connection.PeerIdentity = handshakeResponse.IdentityInfo;
                 options.IdentityTracker?.RecordHandshakeResponse(peer, handshakeResponse.IdentityInfo, hasCluster: false);
+                // Refuse only after the record above, so that an empty member does not bootstrap a cluster beside the peer's.
+                if (MemberIdentityInfo.IsRefusedAtHandshake(handshakeResponse.IdentityInfo, purpose))
+                    return HandshakeRefusal.UnsupportedRelease;
                 return peer == NodeId.None
                     ? null
                     : HandshakeRefusal.Of(options.IdentityTracker?.FindClusterMismatch(peer, handshakeResponse.IdentityInfo));

@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
@@ -9,7 +8,7 @@ namespace RaftKv.Node.Transport;
 /// </summary>
 /// <remarks>
 /// The dialer proves first, so an unauthenticated dialer gets nothing to test guesses against. Each proof covers both nonces and names its own side,
-/// so it cannot be reflected or replayed. A marker in both nonces selects the stretched key.
+/// so it cannot be reflected or replayed. A nonce without the marker asks for a proof with the unstretched secret, and is refused.
 /// </remarks>
 internal sealed class SharedSecretHandshake(TcpTransportOptions options)
 {
@@ -20,10 +19,6 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
         "it did not show that it knows the shared secret", HandshakeRefusalCode.SecretMissing);
     private static readonly HandshakeRefusal SecretNotRequestedRefusal = new(
         "it does not ask for the shared secret", HandshakeRefusalCode.SecretMissing);
-
-    private static readonly HandshakeRefusal LegacyProofWithheldRefusal = new(
-        "it claims to run an earlier release, and gets that release's weaker proof of the shared secret only after such a member has connected to "
-        + "this one", HandshakeRefusalCode.ProofWithheld);
 
     // The current secret comes first.
     private readonly SharedSecretKeys[] _currentAndPreviousKeys = options.SharedSecret is null
@@ -50,23 +45,22 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
             return null;
         if (!TryReadNonceOrProof(connection, out byte[] peerNonce))
             return ReadRefusal(connection, ProofMissingRefusal, waitsForFrame: false);
+        if (!peerNonce.AsSpan().EndsWith(Pbkdf2Marker))
+            return HandshakeRefusal.UnsupportedRelease;
         byte[] localNonce = CreateNonce();
         SendNonceOrProof(connection, localNonce);
         byte[] transcript = [.. peerNonce, .. localNonce, .. connection.ChannelBinding];
-        bool usesPbkdf2 = peerNonce.AsSpan().EndsWith(Pbkdf2Marker);
-        IEnumerable<byte[]> acceptedKeys = _currentAndPreviousKeys.SelectMany(
-            key => usesPbkdf2 ? [key.DerivedKey] : SecretLineEndingVariants.Of(key.RawKey));
+        IEnumerable<byte[]> acceptedKeys = _currentAndPreviousKeys.Select(static key => key.DerivedKey);
         if (!TryReadNonceOrProof(connection, out byte[] peerProof))
             return ProofMissingRefusal;
         if (acceptedKeys.FirstOrDefault(key => VerifyProof(peerProof, key, DialerProofLabel, transcript)) is not { } matchedKey)
             return new HandshakeRefusal(WrongSecretText, HandshakeRefusalCode.WrongSecret);
-        connection.UsedLegacySecretProof = !usesPbkdf2;
         SendNonceOrProof(connection, ComputeProof(matchedKey, AcceptorProofLabel, transcript));
         return null;
     }
 
     /// <summary>Runs the dialer's side. Returns why it failed, or null.</summary>
-    public HandshakeRefusal? AuthenticateAsDialer(PeerConnection connection, ConnectionPurpose purpose, bool usePreviousSecret)
+    public HandshakeRefusal? AuthenticateAsDialer(PeerConnection connection, bool usePreviousSecret)
     {
         if (_currentAndPreviousKeys.Length == 0)
             return null;
@@ -74,17 +68,13 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
         SendNonceOrProof(connection, localNonce);
         if (!TryReadNonceOrProof(connection, out byte[] peerNonce))
             return ReadRefusal(connection, SecretNotRequestedRefusal, waitsForFrame: true);
-        bool usesPbkdf2 = peerNonce.AsSpan().EndsWith(Pbkdf2Marker);
-        if (!usesPbkdf2 && !options.LegacyAuthentication.MaySendLegacyProof(purpose))
-            return LegacyProofWithheldRefusal;
-        byte[] key = usesPbkdf2
-            ? _currentAndPreviousKeys[usePreviousSecret ? 1 : 0].DerivedKey
-            : _currentAndPreviousKeys[usePreviousSecret ? 1 : 0].RawKey;
+        if (!peerNonce.AsSpan().EndsWith(Pbkdf2Marker))
+            return HandshakeRefusal.UnsupportedRelease with { Code = HandshakeRefusalCode.ProofWithheld };
+        byte[] key = _currentAndPreviousKeys[usePreviousSecret ? 1 : 0].DerivedKey;
         byte[] transcript = [.. localNonce, .. peerNonce, .. connection.ChannelBinding];
         SendNonceOrProof(connection, ComputeProof(key, DialerProofLabel, transcript));
         if (!TryReadNonceOrProof(connection, out byte[] peerProof))
             return ReadRefusal(connection, ProofMissingRefusal, waitsForFrame: true);
-        connection.UsedLegacySecretProof = !usesPbkdf2;
         return VerifyProof(peerProof, key, AcceptorProofLabel, transcript)
             ? null
             : new HandshakeRefusal(WrongSecretText, HandshakeRefusalCode.WrongSecret);
@@ -99,7 +89,7 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
         WireFormat handshakeFormat = WireFormat.ForHandshake(options.ClusterId);
         FrameReadStatus status = FrameReader.Read(connection, handshakeFormat, HandshakeRequest.BodyBytesMax, out FrameKind kind, out byte[] body);
         return status != FrameReadStatus.Done || kind != FrameKind.Refusal ? fallback
-            : waitsForFrame ? HandshakeRefusal.Receive(connection, handshakeFormat, body, options.Self, NodeId.None)
+            : waitsForFrame ? HandshakeRefusal.Receive(connection, handshakeFormat, body)
             : new HandshakeRefusal(HandshakeRefusal.DecodeText(body), fallback.Code);
     }
 

@@ -4,7 +4,7 @@ using System.Text;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The keys that prove knowledge of a shared secret.</summary>
+/// <summary>The key that proves knowledge of a shared secret.</summary>
 internal sealed class SharedSecretKeys(string secret)
 {
     // Part of the wire format. Each process pays this cost once, including each run of raftkv and each start of a pod with a small CPU limit.
@@ -13,11 +13,6 @@ internal sealed class SharedSecretKeys(string secret)
 
     // Derived once in a process, however many transports use the secret.
     private static readonly ConcurrentDictionary<string, Lazy<byte[]>> _derivedKeyCache = new();
-
-    /// <summary>
-    /// The secret itself, as release 0.1 uses it. The receiver of a proof with this key can test guesses cheaply.
-    /// </summary>
-    public byte[] RawKey { get; } = Encoding.UTF8.GetBytes(secret);
 
     /// <summary>The stretched key. Deriving it takes a fraction of a second, which an attacker must spend on each guess.</summary>
     /// <remarks>

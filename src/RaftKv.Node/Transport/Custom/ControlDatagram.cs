@@ -11,7 +11,7 @@ namespace RaftKv.Node.Transport;
 /// <remarks><code>kind: 1 byte, ID and receiver's stamp: 8 bytes each, the body to the end. Little-endian.</code></remarks>
 internal readonly record struct ControlDatagram(ControlDatagramKind Kind, long Id, long ReceiverStamp, ReadOnlyMemory<byte> Body)
 {
-    /// <summary>The report channel of the highest group ID. Earlier builds drop what they do not know there.</summary>
+    /// <summary>The report channel of the highest group ID.</summary>
     public static readonly GroupId Channel = new(long.MaxValue);
 
     private const int HeaderBytes = 1 + 2 * sizeof(long);

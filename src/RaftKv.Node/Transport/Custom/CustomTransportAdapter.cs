@@ -8,7 +8,7 @@ namespace RaftKv.Node.Transport;
 
 /// <summary>
 /// Stands between a host and the application's <see cref="ITransport"/>, in both directions. It adds the handshake and the membership requests of the
-/// TCP transport, as datagrams, and blocks the traffic with members of other clusters. Thread-safe.
+/// TCP transport, as datagrams, and blocks the traffic with members of other clusters or unsupported releases. Thread-safe.
 /// </summary>
 internal sealed class CustomTransportAdapter : IHostTransport, ITransportReceiver, IMembershipForwarder, IAsyncDisposable
 {
@@ -90,7 +90,7 @@ internal sealed class CustomTransportAdapter : IHostTransport, ITransportReceive
 
     public void SendMembers(NodeId to, MemberNotice notice)
     {
-        if (_handshake.PrepareToSend(to))
+        if (_handshake.PrepareToSend(to) || _handshake.RunsUnsupportedRelease(to))
             _transport.SendMembers(to, notice);
     }
 
@@ -138,7 +138,7 @@ internal sealed class CustomTransportAdapter : IHostTransport, ITransportReceive
 
     public void MembersHeard(NodeId from, MemberNotice notice)
     {
-        if (Accept(from))
+        if (Accept(from) || (_isRunning && _handshake.RunsUnsupportedRelease(from)))
             _receiver.MembersHeard(from, notice);
     }
 

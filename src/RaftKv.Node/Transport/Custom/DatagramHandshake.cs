@@ -10,6 +10,8 @@ internal sealed class DatagramHandshake(CustomTransportOptions options, Listenin
 {
     private const byte LeaseReadsFlag = 1;
 
+    private static readonly string UnsupportedReleaseText = HandshakeRefusal.UnsupportedRelease.Text;
+
     private readonly Func<bool> _hasClusterIdentity = () => options.IdentityTracker.HasClusterIdentity;
 
     // Replaced as a whole, by one thread at a time.
@@ -63,6 +65,12 @@ internal sealed class DatagramHandshake(CustomTransportOptions options, Listenin
         return isAccepted;
     }
 
+    /// <summary>
+    /// Whether a peer belongs to this cluster, and is rejected only for its release. Membership notices still pass, because they keep empty members
+    /// on either side from bootstrapping a second cluster.
+    /// </summary>
+    public bool RunsUnsupportedRelease(NodeId node) => FindPeer(node)?.Rejection == UnsupportedReleaseText;
+
     /// <summary>Handles a hello or a welcome.</summary>
     public void OnGreeting(NodeId from, ControlDatagram greeting)
     {
@@ -73,7 +81,14 @@ internal sealed class DatagramHandshake(CustomTransportOptions options, Listenin
         }
         options.IdentityTracker.RecordOriginsDigest(from, identity);
         // An empty non-member is accepted, because only a membership notice can tell it that the cluster exists.
-        peer.OnGreeting(greeting.Id, options.IdentityTracker.FindClusterMismatch(from, identity, allowsEmptyNonMember: true));
+        string? rejection = options.IdentityTracker.FindClusterMismatch(from, identity, allowsEmptyNonMember: true);
+        if (rejection is null && identity is { IsFromUnsupportedRelease: true })
+        {
+            rejection = UnsupportedReleaseText;
+            if (peer.Rejection != rejection)
+                NodeLog.ConnectionRefused(options.Logger, options.Self, $"member {from}", rejection);
+        }
+        peer.OnGreeting(greeting.Id, rejection);
         options.IdentityTracker.RecordHello(identity);
         if (greeting.Kind == ControlDatagramKind.Hello)
             SendGreeting(from, ControlDatagramKind.Welcome, greeting.Id);
@@ -83,7 +98,7 @@ internal sealed class DatagramHandshake(CustomTransportOptions options, Listenin
 
     /// <summary>Describes which peers are unreachable and why. Empty if all are reachable.</summary>
     public string DescribeUnreachablePeers() => string.Join(' ', _peers
-        .Where(static pair => pair.Value is { Rejection: not null } or { IsSilent: true, LacksHandshake: false })
+        .Where(static pair => pair.Value is { Rejection: not null } or { IsSilent: true, DropsDatagrams: false })
         .Select(static pair => $"Member {pair.Key} cannot be reached: {pair.Value.Rejection ?? "it does not respond"}."));
 
     private void SendHello(NodeId to, DatagramPeer peer)

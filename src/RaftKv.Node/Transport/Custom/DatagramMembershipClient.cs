@@ -61,7 +61,7 @@ internal sealed class DatagramMembershipClient(DatagramHandshake handshake, Acti
     {
         if (_isClosed)
             pending.Abandon("this member is stopping");
-        else if (handshake.FindPeer(pending.Member) is not { Rejection: null, IsSilent: false, LacksHandshake: false })
+        else if (handshake.FindPeer(pending.Member) is not { Rejection: null, IsSilent: false, DropsDatagrams: false })
             pending.Abandon("it has become unreachable");
         else
             send(pending.Member, pending.Datagram);

@@ -3,7 +3,7 @@ namespace RaftKv.Node.Transport;
 /// <summary>What is known about a peer of a custom transport from its greetings, that is, its hellos and welcomes. Thread-safe.</summary>
 internal sealed class DatagramPeer(StampClock stamps, ListeningClock listeningClock, TimeSpan electionTimeout)
 {
-    // A peer that is reachable for this many rounds of hellos without greeting runs an earlier release, or its transport drops datagrams.
+    // A peer that is reachable for this many rounds of hellos without greeting has a transport that drops datagrams.
     private const int UngreetedRoundsMax = 3;
 
     // Lost datagrams must not lift a rejection. It still ends eventually, because the peer may have been replaced by a member that never greets.
@@ -23,7 +23,7 @@ internal sealed class DatagramPeer(StampClock stamps, ListeningClock listeningCl
     private long? _leaseReadsConfirmedAt;
     private long? _leaseReadsConfirmedSince;
 
-    /// <summary>Why the peer belongs to another cluster, or null.</summary>
+    /// <summary>Why the peer is rejected, or null.</summary>
     public string? Rejection => _rejection;
 
     /// <summary>Whether the peer is new, and has not been sent a hello yet.</summary>
@@ -39,16 +39,16 @@ internal sealed class DatagramPeer(StampClock stamps, ListeningClock listeningCl
         }
     }
 
-    /// <summary>Whether the peer is reachable, but does not greet.</summary>
-    public bool LacksHandshake => Volatile.Read(ref _ungreetedRounds) >= (_rejection is null ? UngreetedRoundsMax : UngreetedRoundsMaxIfRejected);
+    /// <summary>Whether the peer is reachable but does not greet, because the transport does not deliver datagrams.</summary>
+    public bool DropsDatagrams => Volatile.Read(ref _ungreetedRounds) >= (_rejection is null ? UngreetedRoundsMax : UngreetedRoundsMaxIfRejected);
 
-    /// <summary>Whether the peer lacks the handshake, and has not greeted for so long that lost datagrams are not the cause.</summary>
+    /// <summary>Whether the peer has not greeted for so long that the transport drops all datagrams, and not only some.</summary>
     public bool IgnoresRequests
     {
         get
         {
             lock (_lock)
-                return LacksHandshake && !stamps.IsWithin(_lastGreetedAt, 10 * electionTimeout);
+                return DropsDatagrams && !stamps.IsWithin(_lastGreetedAt, 10 * electionTimeout);
         }
     }
 
@@ -97,7 +97,7 @@ internal sealed class DatagramPeer(StampClock stamps, ListeningClock listeningCl
 
     /// <summary>Records a hello or a welcome.</summary>
     /// <param name="peerStamp">The stamp that the peer issued.</param>
-    /// <param name="rejection">Why the peer belongs to another cluster, or null.</param>
+    /// <param name="rejection">Why the peer is rejected, or null.</param>
     public void OnGreeting(long peerStamp, string? rejection)
     {
         lock (_lock)
@@ -127,7 +127,7 @@ internal sealed class DatagramPeer(StampClock stamps, ListeningClock listeningCl
     /// <param name="shouldSendHello">True at most once in a round, if the peer is expected to greet first.</param>
     public bool Accept(Func<bool> hasClusterIdentity, out bool shouldSendHello)
     {
-        bool needsGreeting = IsSilent && !LacksHandshake && hasClusterIdentity();
+        bool needsGreeting = IsSilent && !DropsDatagrams && hasClusterIdentity();
         lock (_lock)
         {
             shouldSendHello = needsGreeting && !_hasSentInRound;
@@ -146,10 +146,10 @@ internal sealed class DatagramPeer(StampClock stamps, ListeningClock listeningCl
         lock (_lock)
         {
             // Followers rarely send to each other. Without the transport's report, their first messages would be dropped during a failover.
-            if (!LacksHandshake && (_hasSentInRound || (isConnected && _lastGreetedAt is null)))
+            if (!DropsDatagrams && (_hasSentInRound || (isConnected && _lastGreetedAt is null)))
                 _ungreetedRounds++;
             _hasSentInRound = false;
-            if (LacksHandshake)
+            if (DropsDatagrams)
                 _rejection = null;
         }
     }

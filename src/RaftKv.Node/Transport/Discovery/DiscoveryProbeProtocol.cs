@@ -6,6 +6,10 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>Both sides of a discovery probe: one connection, on which each side sends its report. Neither has to know the other.</summary>
+/// <remarks>
+/// Between this build and an unsupported release, only the request is delivered. It keeps an empty receiver from bootstrapping a cluster until the
+/// sender responds to a probe. Only a response could make either side join or add the other.
+/// </remarks>
 internal sealed class DiscoveryProbeProtocol(TcpTransportOptions options, PeerConnector connector)
 {
     private const string TimeoutReason = "it did not respond in time";
@@ -24,6 +28,8 @@ internal sealed class DiscoveryProbeProtocol(TcpTransportOptions options, PeerCo
                 static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
             string localAddress = SendReport(connection, request);
             (PeerDiscoveryReport? response, string failure) = ReceiveReport(connection);
+            if (connection.PeerIdentity is { IsFromUnsupportedRelease: true })
+                return (null, HandshakeRefusal.UnsupportedRelease.Text);
             return (response, response is null ? failure : localAddress);
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException or OperationCanceledException)
@@ -38,7 +44,13 @@ internal sealed class DiscoveryProbeProtocol(TcpTransportOptions options, PeerCo
         (PeerDiscoveryReport? request, string failure) = ReceiveReport(connection);
         if (request is null)
             return failure;
-        if (options.DiscoveryHandler!.RespondToProbe(request, GetAdvertisedAddress(connection)) is { } response)
+        PeerDiscoveryReport? response = options.DiscoveryHandler!.RespondToProbe(request, GetAdvertisedAddress(connection));
+        if (connection.PeerIdentity is { IsFromUnsupportedRelease: true })
+        {
+            HandshakeRefusal.Send(connection, connection.Format, HandshakeRefusal.UnsupportedRelease.Text);
+            return HandshakeRefusal.UnsupportedRelease.Text;
+        }
+        if (response is not null)
             SendReport(connection, response);
         return "";
     }

@@ -42,19 +42,19 @@ internal enum FrameKind : byte
     /// <summary>The response: the outcome and the leader.</summary>
     MembershipResponse = 13,
 
-    /// <summary>A log repair message. Sent only if both sides support it.</summary>
+    /// <summary>A log repair message.</summary>
     Repair = 14,
 
-    /// <summary>A member's or the majority's digest of a slice of a group's state. Sent only if both sides support it.</summary>
+    /// <summary>A member's or the majority's digest of a slice of a group's state.</summary>
     ConsistencyCheck = 15,
 
-    /// <summary>A datagram between the layers above two nodes. Sent only if both sides support it.</summary>
+    /// <summary>A datagram between the layers above two nodes.</summary>
     Datagram = 16,
 
-    /// <summary>An update of the clusters that the sender's directory belongs to. Sent only if both sides support it.</summary>
+    /// <summary>An update of the clusters that the sender's directory belongs to.</summary>
     IdentityUpdate = 17,
 
-    /// <summary>An empty keepalive, in either direction of a message connection. Sent only if both sides support it.</summary>
+    /// <summary>An empty keepalive, in either direction of a message connection.</summary>
     Keepalive = 18,
 
     /// <summary>An empty frame that the acceptor of a main connection sends back at once. Sent only if it accepts an urgent connection.</summary>

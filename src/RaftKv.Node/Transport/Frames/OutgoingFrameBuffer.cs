@@ -39,15 +39,12 @@ internal sealed class OutgoingFrameBuffer(WireFormat format = default) : IBuffer
     /// <summary>Ends a frame.</summary>
     public void EndFrame(FrameKind kind) => EndFrame(kind, format, int.MaxValue);
 
-    /// <summary>
-    /// Ends a frame in a format that was not known when it was begun. A long body is compressed if the connection has negotiated that and it saves
-    /// enough.
-    /// </summary>
+    /// <summary>Ends a frame in a format that was not known when it was begun. A long body is compressed if that saves enough.</summary>
     public void EndFrame(FrameKind kind, WireFormat negotiatedFormat, int compressionThresholdBytes)
     {
         HasOpenFrame = false;
         int bodyStart = _frameStart + PeerFrameCodec.HeaderBytes;
-        if (negotiatedFormat.SupportsCompression && _writtenCount - bodyStart >= compressionThresholdBytes && TryCompressBody(bodyStart))
+        if (_writtenCount - bodyStart >= compressionThresholdBytes && TryCompressBody(bodyStart))
             kind |= FrameCompression.CompressedFlag;
         PeerFrameCodec.WriteHeader(_bytes.AsSpan(_frameStart, _writtenCount - _frameStart), kind, negotiatedFormat);
     }

@@ -26,7 +26,7 @@ internal sealed class MembershipClient(PeerConnector connector)
             using CancellationTokenRegistration cancelRegistration = token.UnsafeRegister(
                 static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
             OutgoingFrameBuffer frames = new(connection.Format);
-            frames.AddFrame(FrameKind.MembershipRequest, request.Encode(connection.Format.SupportsMembershipSafetyChecks));
+            frames.AddFrame(FrameKind.MembershipRequest, request.Encode());
             mayHaveBeenDelivered = true;
             connection.Send(frames.WrittenMemory.Span);
             FrameReadStatus status =

@@ -50,7 +50,7 @@ internal sealed class MembershipServer(TcpTransportOptions options)
         Task<MembershipResponse> responseTask = handler.HandleRequestAsync(request);
         responseTask.Wait(stopping);
         OutgoingFrameBuffer frames = new(connection.Format);
-        frames.AddFrame(FrameKind.MembershipResponse, responseTask.Result.Encode(connection.Format.SupportsMembershipSafetyChecks));
+        frames.AddFrame(FrameKind.MembershipResponse, responseTask.Result.Encode());
         connection.Send(frames.WrittenMemory.Span);
         return "";
     }

@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
@@ -49,7 +48,7 @@ internal sealed class OperatorConnection : IOperatorConnection
         {
             (FrameReadStatus.Done, FrameKind.OperatorMessage) => body,
             (FrameReadStatus.Done, FrameKind.Refusal) =>
-                throw new IOException((Refusal = HandshakeRefusal.Receive(_connection, _connection.Format, body, NodeId.None, NodeId.None)).Text),
+                throw new IOException((Refusal = HandshakeRefusal.Receive(_connection, _connection.Format, body)).Text),
             (FrameReadStatus.Done, _) => throw new IOException(FrameReader.DescribeFailure(FrameReadStatus.Malformed)),
             (var status, _) => throw new IOException(FrameReader.DescribeFailure(status)),
         });

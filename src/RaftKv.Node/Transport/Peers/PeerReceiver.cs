@@ -25,14 +25,12 @@ internal sealed class PeerReceiver(
         // Without a deadline, a frame with a corrupted length or lost bytes would swallow everything that follows it.
         using ConnectionDeadlineTimer frameDeadlineTimer = new(
             options.Clock, connection, options.FrameTimeout, "a frame did not arrive completely in time");
-        KeepaliveMonitor? keepaliveMonitor = connection.Format.SupportsKeepalive
-            ? new KeepaliveMonitor(connection, options.SilenceTimeout, () => SendEmptyFrame(FrameKind.Keepalive))
-            : null;
+        KeepaliveMonitor keepaliveMonitor = new(connection, options.SilenceTimeout, () => SendEmptyFrame(FrameKind.Keepalive));
         connection.SetReceivePollCallback(() =>
         {
             if (connection.TimeSinceLastReceive == TimeSpan.Zero)
                 monitor?.OnBytesDelivered(ConnectionTime.Now);
-            keepaliveMonitor?.CloseIfIdleOrSendKeepalive();
+            keepaliveMonitor.CloseIfIdleOrSendKeepalive();
         });
         long unreadBytesAtTimerStart = 0;
         do
@@ -73,10 +71,10 @@ internal sealed class PeerReceiver(
     }
 
     // Keep sending keepalives during back-pressure, so that the peer sees this member as slow and not as dead.
-    private void Deliver(List<Message> messages, KeepaliveMonitor? keepaliveMonitor, CancellationToken stopping)
+    private void Deliver(List<Message> messages, KeepaliveMonitor keepaliveMonitor, CancellationToken stopping)
     {
         Task deliveryTask = receiver.ReceiveAsync(messages, stopping).AsTaskInPlace();
-        while (keepaliveMonitor is not null && !deliveryTask.IsCompleted && Task.WaitAny([deliveryTask], ConnectionStream.PollTimeout) < 0)
+        while (!deliveryTask.IsCompleted && Task.WaitAny([deliveryTask], ConnectionStream.PollTimeout) < 0)
             keepaliveMonitor.SendIfDue();
         deliveryTask.GetAwaiter().GetResult();
     }
@@ -108,8 +106,8 @@ internal sealed class PeerReceiver(
     {
         FrameKind.Messages => _frames.TryReadMessages(body, messages),
         FrameKind.AppliedIndexes => TryHandleAppliedIndexes(body),
-        FrameKind.Messages | FrameCompression.CompressedFlag when connection.Format.SupportsCompression
-            && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressionBuffer, out int length) =>
+        FrameKind.Messages | FrameCompression.CompressedFlag
+            when FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressionBuffer, out int length) =>
             _frames.TryReadMessages(_decompressionBuffer.AsSpan(0, length), messages),
         FrameKind.ConfigurationAnnouncement => TryHandleConfigurationAnnouncement(body),
         FrameKind.Repair => TryHandleRepair(body),
@@ -118,8 +116,8 @@ internal sealed class PeerReceiver(
         FrameKind.IdentityUpdate => _frames.TryHandleIdentityUpdate(body),
         FrameKind.Keepalive => true,
         FrameKind.Echo => TryHandleEcho(),
-        FrameKind.Repair | FrameCompression.CompressedFlag when connection.Format.SupportsCompression
-            && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressionBuffer, out int length) =>
+        FrameKind.Repair | FrameCompression.CompressedFlag
+            when FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressionBuffer, out int length) =>
             TryHandleRepair(_decompressionBuffer.AsSpan(0, length)),
         _ => false,
     };

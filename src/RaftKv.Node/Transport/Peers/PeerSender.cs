@@ -40,7 +40,6 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     private volatile string? _unreachableReason;
     private long _unreachableSince;
     private bool _isOutageWarning;
-    private bool _hasEverConnected;
     private HandshakeRefusal? _lastHandshakeRefusal;
     private readonly ConnectionDemandTracker _demandTracker;
 
@@ -112,9 +111,6 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
 
     /// <summary>Called when <see cref="PeerFormats"/> has changed, from the sender's thread.</summary>
     public Action OnFormatsChanged { private get; init; } = static () => { };
-
-    /// <summary>Called on the sender's thread when a new connection has replaced a broken one, if the peer has no keepalive.</summary>
-    public Action OnReconnected { private get; init; } = static () => { };
 
     /// <inheritdoc cref="ConnectionDemandTracker.AllowConnecting"/>
     public void Start(bool isPermanent) => _demandTracker.AllowConnecting(isPermanent);
@@ -268,7 +264,8 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             _unreachableSince = _options.Clock.GetTimestamp();
         bool isJoining = _lastHandshakeRefusal?.Code == HandshakeRefusalCode.NotAPeer
             && (_options.DiscoveryHandler is not null || reason != _unreachableReason);
-        bool isRejected = _lastHandshakeRefusal is { WasSentByPeer: true } or { IsProtectionMismatch: true } && !isJoining;
+        bool isRejected = _lastHandshakeRefusal
+            is { WasSentByPeer: true } or { IsProtectionMismatch: true } or { Code: HandshakeRefusalCode.UnsupportedRelease } && !isJoining;
         bool isWarning = isRejected || _options.Clock.GetElapsedTime(_unreachableSince) >= _options.OutageWarningDelay;
         if (reason == _unreachableReason && isWarning == _isOutageWarning)
             return;
@@ -307,9 +304,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
 
     private void RunConnection(PeerConnection connection)
     {
-        KeepaliveMonitor? keepaliveMonitor = connection.Format.SupportsKeepalive
-            ? new KeepaliveMonitor(connection, _options.SilenceTimeout, SendKeepalive)
-            : null;
+        KeepaliveMonitor keepaliveMonitor = new(connection, _options.SilenceTimeout, SendKeepalive);
         using UrgentSender? urgentSender = connection.Format.SupportsUrgentConnection && _options.UrgentReceiver is not null
             ? new UrgentSender(_options, _peer, PeerAddress, _connector, _receiver, _workerPool)
             : null;
@@ -319,13 +314,8 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             if (_demandTracker.HasIdleTimedOut)
                 connection.Close(NotNeededCloseReason);
             else
-                keepaliveMonitor?.CloseIfIdleOrSendKeepalive();
+                keepaliveMonitor.CloseIfIdleOrSendKeepalive();
         });
-        if (keepaliveMonitor is null)
-            connection.EnableTcpKeepalive(_options.SilenceTimeout);
-        if (_hasEverConnected && keepaliveMonitor is null)
-            OnReconnected();
-        _hasEverConnected = true;
         OnConnected(connection);
         _urgentSender = urgentSender;
         OnFormatsChanged();
@@ -350,8 +340,8 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             do
             {
                 status = FrameReader.Read(connection, connection.Format, ReturnedBodyBytesMax, out FrameKind kind, out _);
-                if (status == FrameReadStatus.Done)
-                    urgentSender?.OnMainConnectionFrame(kind);
+                if (status == FrameReadStatus.Done && kind == FrameKind.Echo)
+                    urgentSender?.Backlog.OnEcho(ConnectionTime.Now);
             }
             while (status == FrameReadStatus.Done);
             if (status != FrameReadStatus.NeedMore)
@@ -435,30 +425,21 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         IReadOnlyList<OutgoingFrameBuffer> messageFrames =
             _queue.TakeForSending(out IReadOnlyList<(GroupId Group, LogIndex Applied)> appliedIndexes, out MemberNotice[] announcements);
         // The statement goes first, so that the peer can check this member's cluster before it accepts the messages.
-        if (_queue.TakeIdentityUpdateRequest() && _controlFrames.Format.SupportsIdentityUpdates && _options.IdentityTracker is { } identityTracker)
+        if (_queue.TakeIdentityUpdateRequest() && _options.IdentityTracker is { } identityTracker)
             MemberIdentityInfo.AddFrame(_controlFrames, identityTracker.GetOwnIdentityToSend(_peer));
         if (appliedIndexes.Count > 0)
             AppliedIndexFrameCodec.AddFrame(_controlFrames, appliedIndexes);
         foreach (MemberNotice message in announcements)
             ConfigurationFrameCodec.AddFrame(_controlFrames, message);
         foreach (RepairNotice message in _queue.TakeRepairMessages())
-        {
-            if (_controlFrames.Format.SupportsLogRepair)
-                LogRepairFrameCodec.Add(_controlFrames, message);
-        }
+            LogRepairFrameCodec.Add(_controlFrames, message);
         foreach (AttestationNotice message in _queue.TakeConsistencyCheckMessages())
-        {
-            if (_controlFrames.Format.SupportsConsistencyChecks)
-                ConsistencyCheckFrameCodec.AddFrame(_controlFrames, message);
-        }
+            ConsistencyCheckFrameCodec.AddFrame(_controlFrames, message);
         foreach ((GroupId group, ReadOnlyMemory<byte> datagram) in _queue.TakeDatagrams())
-        {
-            if (_controlFrames.Format.SupportsDatagrams)
-                DatagramFrameCodec.AddFrame(_controlFrames, group, datagram.Span);
-        }
+            DatagramFrameCodec.AddFrame(_controlFrames, group, datagram.Span);
         if (_queue.TakeEchoRequest() && _controlFrames.Format.SupportsUrgentConnection)
             _controlFrames.AddFrame(FrameKind.Echo, []);
-        if (_queue.TakeKeepaliveRequest() && _controlFrames.Format.SupportsKeepalive && _controlFrames.Length == 0 && messageFrames.Count == 0)
+        if (_queue.TakeKeepaliveRequest() && _controlFrames.Length == 0 && messageFrames.Count == 0)
             _controlFrames.AddFrame(FrameKind.Keepalive, []);
         if (_controlFrames.Length > 0)
             _pendingFrames.Enqueue(_controlFrames);

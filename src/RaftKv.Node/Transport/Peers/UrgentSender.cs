@@ -28,7 +28,6 @@ internal sealed class UrgentSender(
     private TimeSpan _keepaliveRequestedAt;
     private volatile bool _hasStarted;
     private volatile bool _isConnected;
-    private volatile bool _isAwaitingMainFrame;
 
     /// <summary>Judges the main connection.</summary>
     public BacklogDetector Backlog { get; } = new(options.ElectionTimeout);
@@ -75,17 +74,6 @@ internal sealed class UrgentSender(
         _workSignal.Set();
     }
 
-    /// <summary>Called by the main connection's reader for each frame that the peer sends back.</summary>
-    public void OnMainConnectionFrame(FrameKind kind)
-    {
-        if (kind == FrameKind.Echo)
-            Backlog.OnEcho(ConnectionTime.Now);
-        if (!_isAwaitingMainFrame)
-            return;
-        _isAwaitingMainFrame = false;
-        _workSignal.Set();
-    }
-
     public void Dispose()
     {
         _queue.Close();
@@ -110,7 +98,7 @@ internal sealed class UrgentSender(
     {
         Backoff backoff = new(RetryDelayMin, RetryDelayMax);
         CancellationToken stopping = _stopCancellation.Token;
-        while (WaitForMainFrame(stopping))
+        while (!stopping.IsCancellationRequested)
         {
             string? failure = ConnectAndSend(backoff, stopping);
             InterruptibleDelay.Wait(backoff.NextDelay(), options.Clock, stopping);
@@ -118,16 +106,6 @@ internal sealed class UrgentSender(
             if (failure is not null && !stopping.IsCancellationRequested)
                 options.ConnectionLog.PeerDisconnected(peer, address, $"only its urgent connection has failed: {failure}");
         }
-    }
-
-    // A main connection whose peer has vanished looks backed up. An earlier release may listen at the address by now, and would log a warning about
-    // the dial. A new frame shows that the process that offered the urgent connection still runs. Returns false if the main connection ends first.
-    private bool WaitForMainFrame(CancellationToken stopping)
-    {
-        _isAwaitingMainFrame = true;
-        while (_isAwaitingMainFrame && !stopping.IsCancellationRequested)
-            _workSignal.Wait();
-        return !stopping.IsCancellationRequested;
     }
 
     // Returns why the connection failed, or null if it is no longer needed.

@@ -13,10 +13,6 @@ namespace RaftKv.Node.Workers;
 internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long processInstanceId, ClusterConflictReporter? conflictReporter = null)
     : IClusterIdentityTracker
 {
-    // Version 0.1 recognizes RefusalCode.HasCluster by these words, so they must not change.
-    private const string HasClusterDataRefusalText = "holds the data of the cluster";
-    private const string EmptyNonMemberRefusalText = "has an empty data directory and does not belong to the cluster";
-
     // Bounds the memory that a sender with many node IDs can use. The oldest statement is dropped first.
     private const int StatementsMax = 1024;
 
@@ -49,7 +45,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     /// </summary>
     public Action OnClaimedByOtherCluster { set => _onClaimedByOtherCluster = value; }
 
-    /// <summary>The origins of this host and its peers. Without it, statements have no digest.</summary>
+    /// <summary>The origins of this host and its peers. Without it, the digest in statements is 0.</summary>
     public PeerOriginTable? PeerOrigins { private get; init; }
 
     public string? ExistingClusterMessage
@@ -57,7 +53,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         get
         {
             lock (_lock)
-                return _groups.Values.Any(group => group.Incarnation != 0) ? $"member {self} {HasClusterDataRefusalText} {clusterId}" : null;
+                return _groups.Values.Any(group => group.Incarnation != 0) ? $"member {self} holds the data of the cluster {clusterId}" : null;
         }
     }
 
@@ -219,7 +215,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
             // Omit the extra rows if there are no groups, because a statement without rows means that the directory is empty.
             return new MemberIdentityInfo(processInstanceId, groups.Length == 0 ? [] : [.. groups, .. extraRows])
             {
-                OriginsDigest = PeerOrigins?.OwnDigest,
+                OriginsDigest = PeerOrigins?.OwnDigest ?? 0,
                 Sequence = ++_lastStatementSequence,
             };
         }
@@ -285,7 +281,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     }
 
     private string DescribeEmptyNonMember(NodeId member) =>
-        $"member {member} {EmptyNonMemberRefusalText} {clusterId} of member {self}; "
+        $"member {member} has an empty data directory and does not belong to the cluster {clusterId} of member {self}; "
         + "add it with ClusterMembers.AddAsync, or start it with JoinThrough instead of Members";
 
     private string DescribeUnknownHistory(NodeId member, GroupId group) =>

@@ -98,8 +98,6 @@ internal sealed class MembershipChangeRouter(
         {
             string problem = callResult.MayHaveBeenDelivered ? "received the request but did not respond" : "is the leader but is unreachable";
             string message = $"Member {leader} {problem}: {callResult.FailureReason}.";
-            if (change.IsLeadershipTransfer && callResult.MayHaveBeenDelivered)
-                message += " A leader of an older release transfers leadership only on a direct request, or when it is restarted.";
             return callResult.MayHaveBeenDelivered
                 ? CreateError(RaftKvError.Timeout, message, WriteOutcome.Unknown, leader)
                 : CreateError(RaftKvError.NotLeader, message, WriteOutcome.NotApplied, leader);

@@ -35,8 +35,8 @@ internal sealed class PeerOriginTable(OriginMarkers origins)
         lock (_lock)
         {
             return !_statements.TryGetValue(peer, out MemberIdentityInfo? statement) ? SplitBrainCheckSupport.Unknown
-                : statement?.OriginsDigest is not { } digest ? SplitBrainCheckSupport.None
-                : digest == OwnDigest ? SplitBrainCheckSupport.SameOrigins : SplitBrainCheckSupport.OtherOrigins;
+                : statement is null or { IsFromUnsupportedRelease: true } ? SplitBrainCheckSupport.None
+                : statement.OriginsDigest == OwnDigest ? SplitBrainCheckSupport.SameOrigins : SplitBrainCheckSupport.OtherOrigins;
         }
     }
 

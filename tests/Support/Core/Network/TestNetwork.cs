@@ -95,10 +95,6 @@ internal sealed class TestNetwork : IDisposable
     /// <summary>Drops nothing any more.</summary>
     public void Heal() => _switch.Run("nft flush chain bridge faults drops");
 
-    /// <summary>Drops nothing any more but what is sent to one port of a host, with no moment in between.</summary>
-    public void HealExcept(TestHost host, int port) =>
-        _switch.Run($"nft 'flush chain bridge faults drops; add rule bridge faults drops oifname {host.Port} tcp dport {port} drop'");
-
     /// <summary>Connects from the test to a host, by name or address.</summary>
     public async Task<Socket> ConnectAsync(string host, int port, CancellationToken cancellationToken = default)
     {

@@ -10,7 +10,6 @@ internal sealed class TcpRelay : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly Task _accepting;
     private volatile int _targetPort;
-    private volatile int _vanishedPort;
     private volatile bool _isFrozen;
     private int _acceptedCount;
     private readonly TaskCompletionSource _limitReached = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -33,9 +32,6 @@ internal sealed class TcpRelay : IAsyncDisposable
 
     /// <summary>Sends new connections to another port.</summary>
     public void Offer(int targetPort) => _targetPort = targetPort;
-
-    /// <summary>As <see cref="Offer"/>, but the open connections pass no more bytes, as when another machine takes over the address.</summary>
-    public void Replace(int targetPort) => (_vanishedPort, _targetPort) = (_targetPort, targetPort);
 
     /// <summary>Passes no more bytes on, but keeps accepting and acknowledging them, as the system of a frozen process does.</summary>
     public void Freeze() => _isFrozen = true;
@@ -75,19 +71,18 @@ internal sealed class TcpRelay : IAsyncDisposable
         using Socket near = accepted, far = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         near.NoDelay = far.NoDelay = true;
         Interlocked.Increment(ref _acceptedCount);
-        int targetPort = _targetPort;
-        await far.ConnectAsync(IPAddress.Loopback, targetPort, _stop.Token);
-        await Task.WhenAny(CopyAsync(near, far, targetPort), CopyAsync(far, near, targetPort));
+        await far.ConnectAsync(IPAddress.Loopback, _targetPort, _stop.Token);
+        await Task.WhenAny(CopyAsync(near, far), CopyAsync(far, near));
     }
 
-    private async Task CopyAsync(Socket from, Socket to, int targetPort)
+    private async Task CopyAsync(Socket from, Socket to)
     {
         byte[] bytes = new byte[16 * 1024];
         for (int count; (count = await from.ReceiveAsync(bytes, _stop.Token)) > 0;)
         {
             if (Interlocked.Add(ref _bytesLeft, -count) < 0)
                 _limitReached.TrySetResult();
-            else if (!_isFrozen && targetPort != _vanishedPort)
+            else if (!_isFrozen)
                 await to.SendAsync(bytes.AsMemory(0, count), _stop.Token);
         }
     }
