@@ -20,7 +20,7 @@ public sealed class ClusterDiagnoserTests
     }
 
     [Fact]
-    public void The_lag_of_a_member_of_an_older_release_is_taken_from_the_leader()
+    public void The_lag_of_a_member_without_facts_is_taken_from_the_leader()
     {
         ClusterFacts facts = Three(committed: 10);
         facts.Answers = [.. facts.Answers.Take(2)];

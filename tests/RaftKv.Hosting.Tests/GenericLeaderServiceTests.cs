@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Text.RegularExpressions;
 using RaftKv.Coordination;
 
 namespace RaftKv.Hosting.Tests;
@@ -27,33 +28,30 @@ public sealed class GenericLeaderServiceTests
         await newer.StopAsync(CancellationToken.None);
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_generic_service_does_not_lead_while_an_instance_of_release_4ad1ca47_leads(bool isRolledBack)
+    [Fact]
+    public async Task A_service_that_has_waited_behind_the_last_release_gets_a_higher_fencing_token()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder, TestHost.FreezeLeases);
         using Job<Uri> current = new(host.Store, "2.5.0.0", _terms);
-        if (isRolledBack)
+        long token = 0;
+
+        // Release 0.10 leads with the token of the versioned election, which it enters after it has won the unversioned one.
+        await foreach (Leadership unversioned in host.Store.Elections.LeadAsync(Job<Uri>.UnversionedName, new byte[1]))
         {
             await current.StartAsync(CancellationToken.None);
-            await Until.True(() => _terms.Count == 1, "the current one leads");
-        }
-
-        // That release campaigns under the whole name.
-        long token = 0;
-        await foreach (Leadership released in host.Store.Elections.LeadAsync(Job<Uri>.NameAt("2.4.0.0"), new byte[1]))
-        {
-            if (!isRolledBack)
-                await current.StartAsync(CancellationToken.None);
-            await UntilContendersAsync(host.Store, 4);
-            Assert.DoesNotContain(_terms, static term => !term.Lost.IsCancellationRequested);
-            token = released.FencingToken;
+            await UntilContendersAsync(host.Store, 2);
+            await foreach (Leadership released in host.Store.Elections.LeadAsync(Job<Uri>.NameAt("2.4.0.0"), new byte[1]))
+            {
+                token = released.FencingToken;
+                Assert.Empty(_terms);
+                break;
+            }
             break;
         }
 
-        await Until.True(() => _terms.Any(term => term.IsHeld && term.FencingToken > token), "the current one takes over");
+        await Until.True(() => !_terms.IsEmpty, "the current one takes over");
+        Assert.True(_terms.Single().FencingToken > token);
         await current.StopAsync(CancellationToken.None);
     }
 
@@ -62,6 +60,8 @@ public sealed class GenericLeaderServiceTests
 
     private sealed class Job<T>(IKeyValueStore store, string version, ConcurrentQueue<Leadership> terms) : LeaderBackgroundService(store)
     {
+        public static string UnversionedName => Regex.Replace(NameAt("1.0"), @", Version=[^\]]+", "");
+
         protected override string ElectionName => NameAt(version);
 
         public static string NameAt(string version) =>

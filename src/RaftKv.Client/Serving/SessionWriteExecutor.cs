@@ -17,8 +17,7 @@ internal static class SessionWriteExecutor
         }
         catch (RaftKvException error) when (error.Error == RaftKvError.AnswerTooLarge)
         {
-            // Clients of release 0.1 know only two of these texts. Send the others as Aborted, which those clients report as unknown and do not
-            // retry.
+            // A client that does not know a text reports Aborted as an unknown outcome, and does not retry.
             string statusDetail = WriteStatusMessages.ForLostResponse(error, operation);
             bool isKnownToOldClients = statusDetail is WriteStatusMessages.ResponseNotKept or WriteStatusMessages.ResponseTooLarge;
             throw new Status(isKnownToOldClients ? StatusCode.ResourceExhausted : StatusCode.Aborted, statusDetail).ToException();

@@ -24,7 +24,7 @@ function secondsOf(span) {
 }
 
 function stateOf(job) {
-    const run = job.run && (job.run.age ? `running for ${age(secondsOf(job.run.age))} on ${job.run.replica}` : "running on an older replica");
+    const run = job.run && `running for ${age(secondsOf(job.run.age))} on ${job.run.replica}`;
     if (job.problem)
         return noted(badge("Unreadable", "bad"), job.problem);
     if (job.replicas === 0)
@@ -32,7 +32,7 @@ function stateOf(job) {
     if (job.isHung)
         return noted(badge("Hung", "bad"), run);
     if (job.isPaused)
-        return noted(badge("Paused", "warning"), job.oldReplicas > 0 ? "Replicas with RaftKv 0.3 ignore the pause." : run);
+        return noted(badge("Paused", "warning"), run);
     if (job.failures > 0)
         return noted(badge("Failing", "bad"), `failed attempts: ${count(job.failures)}${run ? `, ${run}` : ""}`);
     if (job.isOverdue)

@@ -18,7 +18,7 @@ internal sealed class JobHealthCheck(JobScheduler scheduler, bool isSuspended = 
         string? problem = scheduler.UnavailableReason ?? scheduler.ScheduleCollision ?? status switch
         {
             { IsHung: true, Run: { } run } =>
-                $"The run for {status.Pending:O} on {run.Replica ?? "another replica"} has not returned. If it hangs, cancel it to start it again.",
+                $"The run for {status.Pending:O} on {run.Replica} has not returned. If it hangs, cancel it to start it again.",
             { Failures: > 0 } => $"The run for {status.Pending:O} has failed, and is retried.",
             { IsOverdue: true, Pending: not null } => $"The job is overdue, because the run for {status.Pending:O} is not completed.",
             { IsOverdue: true } => "The job is overdue by this replica's clock. Check the replicas' clocks.",

@@ -58,8 +58,7 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock,
 
     private static JobChangePlan PlanPause(JobKeysSnapshot job) => CreateAcceptedPlan(
         Transaction.Always(Operation.Put(job.Keys.PausedKey, "")),
-        $"The job '{job.Keys.Name}' is paused.{(job.IsRunning ? " The run in progress continues unless you cancel it." : "")}",
-        job.LegacyReplicaCount == 0 ? null : $"{DescribeLegacyReplicas(job)} An old replica will ignore the pause, and may run the job.");
+        $"The job '{job.Keys.Name}' is paused.{(job.IsRunning ? " The run in progress continues unless you cancel it." : "")}");
 
     private JobChangePlan PlanExtraRun(JobKeysSnapshot job)
     {
@@ -70,22 +69,15 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock,
             return CreateRefusedPlan(job.UnreadableStateReason ?? $"The job '{name}' is still starting. Try again.");
         if (job.IsPaused)
             return CreateRefusedPlan($"The job '{name}' is paused. Resume it first.");
-        if (job.RunsOnLegacyReplica)
-            return CreateRefusedPlan(
-                $"An old replica, with RaftKv 0.3, runs the job '{name}', and would ignore the request. Upgrade that replica first.");
-        string? warning = job.LegacyReplicaCount == 0
-            ? null
-            : $"{DescribeLegacyReplicas(job)} If an old replica takes over, it will ignore the request.";
         if (state.NextRetry is not null)
-            return CreateAcceptedPlan(
-                CreateStateUpdate(job, state.WithRetryTime(null)), $"The failed run of the job '{name}' is retried now.", warning);
+            return CreateAcceptedPlan(CreateStateUpdate(job, state.WithRetryTime(null)), $"The failed run of the job '{name}' is retried now.");
         if (job.ManualTriggerDueTime is not null)
-            return CreateAcceptedPlan(null, $"An extra run of the job '{name}' is already requested.", warning);
+            return CreateAcceptedPlan(null, $"An extra run of the job '{name}' is already requested.");
         return CreateAcceptedPlan(
             Transaction.When(
                 Compare.ModRevision(job.Keys.ManualTriggerKey).Equal(0), Compare.ModRevision(job.Keys.StateKey).Equal(job.StateModRevision))
                 .Then(Operation.Put(job.Keys.ManualTriggerKey, JobKeys.FormatTime(ChooseUniqueDueTime(state, job.FindSchedule())))),
-            $"The job '{name}' runs {(state.Unfinished is null ? "now" : "after the run in progress")}.", warning);
+            $"The job '{name}' runs {(state.Unfinished is null ? "now" : "after the run in progress")}.");
     }
 
     // Jobs use the due time as an idempotency key, so an extra run needs one of its own, even if the clock is coarse or stands still.
@@ -103,15 +95,9 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock,
             return CreateRefusedPlan(job.UnreadableStateReason ?? $"The job '{job.Keys.Name}' has no run in progress.");
         if (job.StateModRevision != fencingToken)
             return CreateRefusedPlan($"That run of the job '{job.Keys.Name}' has already ended, and another one is in progress.");
-        Transaction fencingWrite = CreateStateUpdate(job, job.State! with { Attempt = null });
-        string message = $"The run of the job '{job.Keys.Name}' is canceled. It starts again{(job.IsPaused ? " when you resume the job" : "")}.";
-        if (!job.RunsOnLegacyReplica)
-            return CreateAcceptedPlan(fencingWrite, message);
-        // Release 0.3 cancels its token only when it loses its registration.
         return CreateAcceptedPlan(
-            fencingWrite.Then(Operation.Delete(KeyRange.Single(job.ReplicaRegistrations[0].Key))), message,
-            "An old replica, with RaftKv 0.3, has the run. The next attempt may start before that replica notices. "
-            + "If the run ignores its cancellation token, that replica does not run the job again until you restart it.");
+            CreateStateUpdate(job, job.State! with { Attempt = null }),
+            $"The run of the job '{job.Keys.Name}' is canceled. It starts again{(job.IsPaused ? " when you resume the job" : "")}.");
     }
 
     private static JobChangePlan PlanSkip(JobKeysSnapshot job, DateTimeOffset? dueTime)
@@ -134,15 +120,11 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock,
             Transaction.When(Compare.ModRevision(job.Keys.AllKeys).Less(job.Revision + 1)).Then(Operation.Delete(job.Keys.AllKeys)),
             $"The job '{job.Keys.Name}' is removed.");
 
-    private static string DescribeLegacyReplicas(JobKeysSnapshot job) =>
-        $"RaftKv 0.3 runs on {job.LegacyReplicaCount} of the job's {job.ReplicaRegistrations.Length} replicas.";
-
     private static Transaction CreateStateUpdate(JobKeysSnapshot job, JobState state) =>
         Transaction.When(Compare.ModRevision(job.Keys.StateKey).Equal(job.StateModRevision)).Then(
             Operation.Put(job.Keys.StateKey, state.Serialize(), null));
 
-    private static JobChangePlan CreateAcceptedPlan(Transaction? write, string message, string? warning = null) =>
-        new(write, new(JobOperationOutcome.Done, message, warning));
+    private static JobChangePlan CreateAcceptedPlan(Transaction? write, string message) => new(write, new(JobOperationOutcome.Done, message));
 
     private static JobChangePlan CreateRefusedPlan(string reason) => new(null, new JobOperationResult(JobOperationOutcome.Refused, reason));
 

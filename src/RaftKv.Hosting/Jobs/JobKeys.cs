@@ -4,7 +4,6 @@ using System.Globalization;
 namespace RaftKv.Hosting.Jobs;
 
 /// <summary>The keys of a job (docs/format.md).</summary>
-/// <remarks>An operator's requests have their own keys, because release 0.3 drops unknown properties when it writes the state.</remarks>
 internal sealed record JobKeys(string Name, string Prefix = JobKeys.RootPrefix)
 {
     /// <summary>The prefix of all jobs, unless the application has chosen another.</summary>
@@ -28,6 +27,6 @@ internal sealed record JobKeys(string Name, string Prefix = JobKeys.RootPrefix)
     public static DateTimeOffset? ParseLeadingTime(KeyValue? pair) =>
         pair is not null && Utf8Parser.TryParse(pair.Value.Span, out DateTimeOffset time, out _, 'O') ? time : null;
 
-    /// <summary>Reads the replica's name from its registration. Returns null for a replica of release 0.3.</summary>
-    public static string? ReplicaNameOf(KeyValue registration) => registration.ValueText.Split(' ', 2) is [_, var name] ? name : null;
+    /// <summary>Reads the replica's name from its registration.</summary>
+    public static string ReplicaNameOf(KeyValue registration) => registration.ValueText.Split(' ', 2)[^1];
 }

@@ -49,14 +49,8 @@ internal sealed record JobKeysSnapshot
 
     public bool Exists => StateModRevision != 0 || ReplicaRegistrations.Length > 0 || IsPaused || ManualTriggerDueTime is not null;
 
-    /// <summary>How many replicas have release 0.3, which ignores pauses and triggers, and does not watch the state during a run.</summary>
-    public int LegacyReplicaCount => ReplicaRegistrations.Count(static replica => JobKeys.ReplicaNameOf(replica) is null);
-
-    public bool RunsOnLegacyReplica => ReplicaRegistrations is [var oldestRegistration, ..] && JobKeys.ReplicaNameOf(oldestRegistration) is null;
-
-    public bool IsRunning => RunsOnLegacyReplica
-        ? State is { Pending: not null, RetryAt: null }
-        : ReplicaRegistrations is [var oldestRegistration, ..] && State?.Attempt?.Registration == oldestRegistration.CreateRevision;
+    public bool IsRunning =>
+        ReplicaRegistrations is [var oldestRegistration, ..] && State?.Attempt?.Registration == oldestRegistration.CreateRevision;
 
     /// <summary>The stored schedule, or null if this process cannot use it.</summary>
     public JobSchedule? FindSchedule() =>
@@ -71,21 +65,19 @@ internal sealed record JobKeysSnapshot
     public JobStatus ToStatus(JobSchedule? schedule, DateTimeOffset now)
     {
         DateTimeOffset? nextRun = State?.NextRetry ?? (schedule is null ? null : State?.FindNextDueTime(schedule));
-        JobState.AttemptInfo? attempt = RunsOnLegacyReplica ? null : State?.Attempt;
-        TimeSpan? attemptAge = attempt?.StartedAt > now ? TimeSpan.Zero : now - attempt?.StartedAt;
+        JobState.AttemptInfo? attempt = IsRunning ? State!.Attempt : null;
         return new JobStatus(Keys.Name, ReplicaRegistrations.Length)
         {
-            OldReplicas = LegacyReplicaCount,
             Schedule = State?.Schedule.ToString(),
             IsPaused = IsPaused,
             IsRunRequested = ManualTriggerDueTime is not null,
-            IsHung = IsRunning && now - GetExpectedRunEndTime(State!, attempt, schedule) > JobState.ClockSkewTolerance,
+            IsHung = attempt is not null && now - GetExpectedRunEndTime(attempt, schedule) > JobState.ClockSkewTolerance,
             IsOverdue = !IsPaused && now - nextRun > JobState.ClockSkewTolerance,
             Pending = State?.Unfinished,
             NextRun = nextRun,
-            Run = IsRunning
-                ? new RunningJob(StateModRevision, JobKeys.ReplicaNameOf(ReplicaRegistrations[0]), attempt?.StartedAt, attemptAge, attempt?.Timeout)
-                : null,
+            Run = attempt is null ? null : new RunningJob(
+                StateModRevision, JobKeys.ReplicaNameOf(ReplicaRegistrations[0]), attempt.StartedAt,
+                attempt.StartedAt > now ? TimeSpan.Zero : now - attempt.StartedAt, attempt.Timeout),
             Failures = State?.Failures ?? 0,
             LastRun = State?.LastRun,
             LastFailure = State?.LastFailure,
@@ -93,10 +85,6 @@ internal sealed record JobKeysSnapshot
         };
     }
 
-    private static DateTimeOffset? GetExpectedRunEndTime(JobState state, JobState.AttemptInfo? attempt, JobSchedule? schedule)
-    {
-        // Release 0.3 does not store the start, so the earliest possible time replaces it.
-        DateTimeOffset startTime = attempt?.StartedAt ?? new[] { state.Pending, state.LastRun?.EndedAt, state.LastFailure?.EndedAt }.Max()!.Value;
-        return startTime + attempt?.Timeout ?? new[] { schedule?.NextDueTime(startTime), startTime + HungRunThreshold }.Min();
-    }
+    private static DateTimeOffset? GetExpectedRunEndTime(JobState.AttemptInfo attempt, JobSchedule? schedule) =>
+        attempt.StartedAt + attempt.Timeout ?? new[] { schedule?.NextDueTime(attempt.StartedAt), attempt.StartedAt + HungRunThreshold }.Min();
 }

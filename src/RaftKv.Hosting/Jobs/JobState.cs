@@ -138,7 +138,7 @@ internal sealed record JobState
     /// <summary>A range that includes both ends.</summary>
     internal sealed record TimeRange(DateTimeOffset From, DateTimeOffset To);
 
-    /// <summary>A requested run. It has its own retry time, because release 0.3 would drop the run and never clear the state's.</summary>
+    /// <summary>A requested run. It has its own retry time.</summary>
     internal sealed record RequestedRun(DateTimeOffset DueTime, DateTimeOffset? RetryAt = null);
 
     /// <summary>The start of an attempt, by the replica whose registration has the create revision <paramref name="Registration"/>.</summary>

@@ -5,9 +5,6 @@ namespace RaftKv.Hosting.Jobs;
 /// <param name="Replicas">How many replicas have the job registered.</param>
 internal sealed record JobStatus(string Name, int Replicas)
 {
-    /// <inheritdoc cref="JobKeysSnapshot.LegacyReplicaCount"/>
-    public int OldReplicas { get; init; }
-
     public string? Schedule { get; init; }
 
     public bool IsPaused { get; init; }
@@ -39,8 +36,8 @@ internal sealed record JobStatus(string Name, int Replicas)
     public string? Problem { get; init; }
 }
 
-/// <summary>An attempt in progress. If a replica of release 0.3 runs it, only the fencing token is known.</summary>
-internal sealed record RunningJob(long FencingToken, string? Replica, DateTimeOffset? StartedAt, TimeSpan? Age, TimeSpan? Timeout);
+/// <summary>An attempt in progress.</summary>
+internal sealed record RunningJob(long FencingToken, string Replica, DateTimeOffset StartedAt, TimeSpan Age, TimeSpan? Timeout);
 
 /// <summary>The scheduled jobs of a store.</summary>
 /// <param name="Jobs">The first jobs, by name.</param>

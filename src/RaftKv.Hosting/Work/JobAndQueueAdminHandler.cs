@@ -206,7 +206,7 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     private static async Task<WorkChange> ToChangeResultAsync(Task<JobOperationResult> resultTask)
     {
         JobOperationResult result = await resultTask.ConfigureAwait(false);
-        return result.Outcome == JobOperationOutcome.Done ? new WorkChange(result.Message, result.Warning) : throw InvalidTargetError(result.Message);
+        return result.Outcome == JobOperationOutcome.Done ? new WorkChange(result.Message) : throw InvalidTargetError(result.Message);
     }
 
     private static ListedItem ToListedItem(QueueItemInfo item) => new(

@@ -26,16 +26,14 @@ internal static class StuckJobAndQueueDetector
             yield return ("is not registered by any running replica.",
                 "Start a replica that has the job, without `SuspendBackgroundWork`. If the job is obsolete, run `raftkv jobs remove NAME`.");
         }
-        else if (job.IsHung)
+        else if (job is { IsHung: true, Run: { } run })
         {
-            string ageText = job.Run?.Age is { } time ? FormatDuration(time) : "too long";
-            yield return ($"may be hung: it has been running for {ageText}{(job.Run?.Replica is { } replica ? $" on {replica}" : "")}.",
+            yield return ($"may be hung: it has been running for {FormatDuration(run.Age)} on {run.Replica}.",
                 "Run `raftkv jobs cancel NAME` to start the run again. Set the job's `Timeout` to do that automatically.");
         }
         else if (job.IsPaused)
         {
-            yield return (job.OldReplicas > 0 ? "is paused, but replicas with RaftKv 0.3 ignore the pause." : "is paused.",
-                "When it may run again, run `raftkv jobs resume NAME`.");
+            yield return ("is paused.", "When it may run again, run `raftkv jobs resume NAME`.");
         }
         else if (job.Failures > 0)
         {

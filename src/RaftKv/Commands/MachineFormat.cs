@@ -32,7 +32,7 @@ internal static class MachineFormat
     /// <summary>Commands that may use the space reserve while the store is full.</summary>
     public const int Eighth = 8;
 
-    /// <summary>The format of release 0.5. docs/reference/old-releases.md lists what it enables.</summary>
+    /// <summary>Change files hold only the changed leases, and a range in a writing transaction stops at its limit.</summary>
     public const int Ninth = 9;
 
     /// <summary>Adds no command. The blocks of sessions are written and hashed without unused slots at their end.</summary>

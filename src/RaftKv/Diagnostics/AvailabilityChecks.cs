@@ -17,7 +17,7 @@ internal static class AvailabilityChecks
         if (facts.FindLeader() is not { } leader || earlierFacts.FindLeader() is not { } earlierLeader
             || leader.Health?.Absent.Contains(memberId) == true)
             return 0;
-        // Members of older releases do not report facts, so fall back to the leader's match index.
+        // A member may not have reported its facts in time, so fall back to the leader's match index.
         long? reachedIndex = facts.FactsOf(memberId)?.Applied ?? leader.Peers.FirstOrDefault(peer => peer.Id == memberId)?.Match;
         return Math.Max(0, earlierLeader.Committed - (reachedIndex ?? earlierLeader.Committed));
     }

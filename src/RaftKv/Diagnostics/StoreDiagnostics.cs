@@ -12,7 +12,7 @@ internal sealed class StoreDiagnostics
 {
     private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(2);
 
-    // How long a hash may go without progress. Earlier releases report no progress.
+    // How long a hash may go without progress.
     private static readonly TimeSpan HashStallTimeout = TimeSpan.FromSeconds(30);
 
     private readonly IRaftNode _node;

@@ -28,7 +28,7 @@ internal static class BackupEncryptionKeyValidator
     public static string? FindMismatch(BackupState state, BackupKeyRing keys) =>
         !keys.CanRead(state.EncryptionKeyId) ? $"{DescribeMissingKey(state, keys)} This member will save no backups if it becomes the leader."
         : state is { EncryptionKeyId: 0, LastChangeFile: not null } && keys.Current is not null
-            ? "The backups are not encrypted, because the leader has no backup encryption key or runs an earlier release."
+            ? "The backups are not encrypted, because the leader has no backup encryption key."
             : null;
 
     public static string DescribeKeyChange(long oldKeyId, long newKeyId) => (oldKeyId, newKeyId) switch

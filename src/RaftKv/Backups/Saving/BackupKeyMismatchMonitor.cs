@@ -5,7 +5,7 @@ using RaftKv.Raft;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Lets a follower report that the leader's backups do not match the follower's encryption keys. A leader without the key, or of an earlier release,
+/// Lets a follower report that the leader's backups do not match the follower's encryption keys. A leader without the key
 /// cannot know that it should encrypt.
 /// </summary>
 internal sealed class BackupKeyMismatchMonitor : IDisposable

@@ -6,7 +6,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Objects;
 
-/// <summary>Asks members, by datagrams, whether they run an object. Members of release 0.1 never respond.</summary>
+/// <summary>Asks members, by datagrams, whether they run an object.</summary>
 /// <param name="node">This member.</param>
 /// <param name="createLocalResponse">Returns this member's response for an object name.</param>
 internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVersionProber.ProbeResponse> createLocalResponse)

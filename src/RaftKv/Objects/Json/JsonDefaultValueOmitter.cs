@@ -10,7 +10,7 @@ namespace RaftKv.Objects;
 
 /// <summary>
 /// Finds the initial value of each property, and omits empty values that deserialization would restore anyway. A property that was added but never
-/// set then stays out of the stored JSON. Builds without the property can still read the JSON, even on release 0.1.
+/// set then stays out of the stored JSON. Builds without the property can still read the JSON.
 /// </summary>
 internal sealed class JsonDefaultValueOmitter
 {

@@ -367,13 +367,11 @@ internal sealed class ObjectSnapshotManager<TState>(
         call.Complete();
     }
 
-    // Compression is a last resort, because release 0.1 cannot read it. It is used only if every member responds to the probe, which that
-    // release never does.
+    // Only a snapshot that does not fit is compressed, because that costs time and a second copy of the state.
     private async Task<SerializedState> CompressAsync(SerializedState serializedState)
     {
-        bool allSupportCompression = (await roster.ProbeAndPruneAsync().InPlace()).Values.All(static response => response is not null);
         await new ReadThreadAwaitable(host.Node, default);
-        if (allSupportCompression && serializedState.Compress() is var compressedState && _writer.HasRoomFor(compressedState))
+        if (serializedState.Compress() is var compressedState && _writer.HasRoomFor(compressedState))
             return compressedState;
         string warning =
             $"The store has no room for a snapshot of the object '{keyLayout.ObjectName}' ({serializedState.Length} bytes), "

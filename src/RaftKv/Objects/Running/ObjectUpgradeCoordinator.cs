@@ -83,7 +83,7 @@ internal sealed class ObjectUpgradeCoordinator<TState>(
         }
     }
 
-    // Migrate only if every member responds. An unresponsive member may be down with an older build, or run a release without declarations.
+    // Migrate only if every member responds. An unresponsive member may be down with an older build.
     private async Task MigrateAsync()
     {
         try

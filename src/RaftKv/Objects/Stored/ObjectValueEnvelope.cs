@@ -10,7 +10,7 @@ namespace RaftKv.Objects;
 /// </summary>
 internal static class ObjectValueEnvelope
 {
-    /// <summary>The format of values that release 0.1 must reject: migrations, and snapshots that are migrated or compressed.</summary>
+    /// <summary>The format of migrations, and of snapshots that are migrated or compressed.</summary>
     public const byte SecondFormat = 2;
 
     private const byte FirstFormat = 1;
