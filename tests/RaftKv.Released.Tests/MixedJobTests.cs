@@ -39,13 +39,14 @@ public sealed class MixedJobTests
     {
         await UntilAsync(static job => job.LastRun is not null, "the old replica runs the job");
         Assert.Equal(JobOperationOutcome.Refused, (await jobs.RemoveAsync(Name, default)).Outcome);
-        using IHost current = await JobReplica.StartAsync(store, "new");
-        await UntilAsync(static job => job.Replicas == 2, "both have registered");
 
+        // An interrupted attempt moves the job to the other replica, so that one starts only when the old one hangs.
         await store.PutAsync(JobReplica.Hang, "");
         string hung = "";
         await Until.True(async () => (hung = (await store.GetAsync(JobReplica.Hang))!.ValueText).Length > 0, "the old replica hangs");
         Assert.Equal(JobOperationOutcome.Done, (await jobs.PauseAsync(Name, default)).Outcome);
+        using IHost current = await JobReplica.StartAsync(store, "new");
+        await UntilAsync(static job => job.Replicas == 2, "both have registered");
         Assert.Equal(JobOperationOutcome.Done, (await jobs.CancelRunAsync(Name, null, default)).Outcome);
         await UntilAsync(static job => job is { Replicas: 2, Run: null }, "the canceled run has returned");
         Assert.Null(await store.GetAsync(hung));

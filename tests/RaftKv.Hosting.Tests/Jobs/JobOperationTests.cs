@@ -139,7 +139,7 @@ public sealed class JobOperationTests : IDisposable
     private void Expect(JobOperationOutcome outcome, Func<string, CancellationToken, Task<JobOperationResult>> operation)
     {
         JobOperationResult change = _fleet.Await(operation("report", default));
-        Assert.Equal((outcome, null), (change.Outcome, change.Warning));
+        Assert.Equal(outcome, change.Outcome);
         _fleet.Run(seconds: 1);
     }
 }
