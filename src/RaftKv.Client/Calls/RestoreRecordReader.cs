@@ -27,7 +27,7 @@ internal static class RestoreRecordReader
             },
             cancellationToken);
 
-    /// <summary>Returns null if the server is etcd, an older release, or a proxy that forwards only etcd's calls.</summary>
+    /// <summary>Returns null if the server is etcd, or a proxy that forwards only etcd's calls.</summary>
     public static async Task<HistoryId?> TryReadAsync(EndpointConnection connection, CallOptions options)
     {
         try

@@ -125,7 +125,7 @@ internal sealed class ClientWriter(
         catch (RpcException error) when (error.Status.DebugException is null
             && RpcErrorClassifier.Classify(error).RetryMode is RetryMode.Never or RetryMode.OnAnotherMember)
         {
-            // Stop using sessions: the server is etcd, an older release, or a proxy that forwards only etcd's calls. If the cause is something else,
+            // Stop using sessions: the server is etcd, or a proxy that forwards only etcd's calls. If the cause is something else,
             // the write without a session fails too and reports it.
             throw RecordSessionRefusal();
         }

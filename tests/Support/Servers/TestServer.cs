@@ -87,6 +87,10 @@ internal sealed class TestServer : IAsyncDisposable
     /// <summary>Starts it as a process of its own, which is killed at its end.</summary>
     public static Task<TestServer> StartProcessAsync(string[] flags) => new TestServer("http").StartProgramAsync(OwnProgram(), flags);
 
+    /// <summary>Starts another build, by its <c>RaftKv.Cli.dll</c>.</summary>
+    public static Task<TestServer> StartReleasedAsync(string program, params string[] flags) =>
+        new TestServer("http").StartProgramAsync(new ProcessStartInfo("dotnet", [program, "serve"]), flags);
+
     /// <summary>Starts a member that was added to a cluster.</summary>
     /// <param name="name">Its name.</param>
     /// <param name="port">Where the others reach it.</param>
