@@ -171,8 +171,8 @@ public sealed class EncryptionTests : IAsyncDisposable
         BackupState state = BackupState.Decode((await store.Records.GetAsync(BackupState.RecordName))!.Value.ToArray());
 
         Assert.Null(BackupEncryptionKeyValidator.FindMismatch(state, BackupKeyRing.None));
-        Assert.StartsWith(
-            "The backups are not encrypted", BackupEncryptionKeyValidator.FindMismatch(state, new BackupKeyRing(New, null)), StringComparison.Ordinal);
+        string? mismatch = BackupEncryptionKeyValidator.FindMismatch(state, new BackupKeyRing(New, null));
+        Assert.StartsWith("The backups are not encrypted", mismatch, StringComparison.Ordinal);
     }
 
     [Theory]
