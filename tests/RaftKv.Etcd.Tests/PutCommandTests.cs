@@ -69,7 +69,7 @@ public sealed class PutCommandTests
     [Fact, External]
     public async Task A_member_of_release_0_10_refuses_puts_imports_and_watches()
     {
-        string program = Path.Combine(Path.GetDirectoryName(Requires.Release("68217921"))!, "..", "application", "RaftKv.PeersApp.dll");
+        string program = Path.Combine(Path.GetDirectoryName(Requires.Release())!, "..", "application", "RaftKv.PeersApp.dll");
         using TemporaryFolder folder = new();
         string address = $"127.0.0.1:{TestServer.FreePort()}";
         string[] settings =
