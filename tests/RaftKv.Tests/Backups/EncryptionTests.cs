@@ -168,6 +168,8 @@ public sealed class EncryptionTests : IAsyncDisposable
         Requires.BackupEncryption();
         KeyValueStore store = await OpenAsync(null, null);
         await Site.SavedAsync(store);
+        await Site.PutAsync(store, "key");
+        await Site.SavedAsync(store);
         BackupState state = BackupState.Decode((await store.Records.GetAsync(BackupState.RecordName))!.Value.ToArray());
 
         Assert.Null(BackupEncryptionKeyValidator.FindMismatch(state, BackupKeyRing.None));
