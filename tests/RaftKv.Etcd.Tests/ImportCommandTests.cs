@@ -81,6 +81,8 @@ public sealed class ImportCommandTests
             ("7]}", "Entry 3001 .*not an object"),
             ($$"""{"key":"mails/items/{{ItemId}}","value":""}]}""", "belongs to a queue"),
             ($$"""{"key":"mails/attempts/{{ItemId}}.date","value":"","lease":"1"}]}""", "belongs to a queue"),
+            ($$"""{"key":"mails/group-backlog/ada/{{ItemId}}","value":""}]}""", "belongs to a queue"),
+            ("""{"key":"mails/group-open/ada","value":""}]}""", "belongs to a queue"),
             ("""{"key":"mails/queue-paused","value":""}]}""", "belongs to a queue"),
             ("""{"key":"raftkv/objects/bank/log","value":""}]}""", "RaftKv's own"),
             ($$"""{"key":"z","value":"{{new string('x', 2_000_000)}}"}]}""", "'z'.*RequestBytesMax"),

@@ -76,8 +76,14 @@ internal sealed class QueueKeyLayout
     public static bool IsKeyOfAnyQueue(ReadOnlySpan<byte> key)
     {
         string[] segments = Encoding.Latin1.GetString(key).Split('/');
-        return segments is [_, .., "queue-paused" or "queue-has-peers"] or [_, .., "queue-consumers", _, _]
-            || (segments is [_, .., "items" or "taken" or "attempts" or "dead", var id] && QueueItemIdCodec.IsValid(ItemIdOf(id)));
+        return segments switch
+        {
+            [_, .., "queue-paused" or "queue-has-peers"] or [_, .., "queue-consumers", _, _] or [_, .., "queue-groups", "queue-consumers", _] => true,
+            [_, .., "group-open", _] => true,
+            [_, .., "items" or "taken" or "attempts" or "dead" or "group-values" or "group-traces" or "group-blocked", _]
+                or [_, .., "group-backlog" or "group-open", _, _] => QueueItemIdCodec.IsValid(ItemIdOf(segments[^1])),
+            _ => false,
+        };
     }
 
     public static void ValidateDelay(TimeSpan delay)
