@@ -97,6 +97,7 @@ public static class OptimisticExtensions
         ArgumentNullException.ThrowIfNull(function);
         return WithRevisionAsync(RunAsync(CoordinationServices.GetOrCreateFor(store).TransactionRunner));
 
+        [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
         async ValueTask<(T, long?)> RunAsync(OptimisticTransactionRunner runner)
         {
             OptimisticTransaction? lastAttempt = null;
