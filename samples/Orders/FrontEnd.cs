@@ -24,7 +24,7 @@ internal static class FrontEnd
         WebApplication app = builder.Build();
         app.MapShop();
         app.MapGet("/ready", static (IKeyValueStore store, CancellationToken cancel) =>
-            ShopPages.RespondAsync(async () => Results.Ok(await store.CountAsync(KeyRange.Prefix(Shop.Orders), cancellationToken: cancel))));
+            store.CountAsync(KeyRange.Prefix(Shop.Orders), cancellationToken: cancel));
         if (builder.Configuration["ConsoleUrl"] is { } console)
             app.MapGet("/raftkv", () => Results.Redirect(console));
         return app;

@@ -8,7 +8,7 @@ namespace RaftKv.Samples.Orders;
 /// <summary>A port for other machines, as in a pod. It serves the shop and the probes; the console stays on loopback.</summary>
 internal sealed class PublicPort(int port, string[] localNames)
 {
-    private static readonly string[] Paths = ["/", "/shop.js", "/shop", "/orders", "/ready", "/live"];
+    private static readonly string[] Paths = ["/", "/shop.js", "/shop", "/orders", "/orders/changes", "/invoices/changes", "/ready", "/live"];
 
     /// <summary>Listens on the port in the setting <c>PublicPort</c>. Returns null if that is not set.</summary>
     public static PublicPort? Listen(WebApplicationBuilder builder)

@@ -22,16 +22,16 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
     /// <summary>The key of an item's stock.</summary>
     public static string ShelfOf(string item) => Shelf + item;
 
+    /// <summary>Revisions are the same on all replicas, so any of them can check an ETag.</summary>
+    public static string ETagOf(long revision) => FormattableString.Invariant($"\"{revision}\"");
+
+    public static bool IsName(string? text) =>
+        text is { Length: > 0 and <= 64 } && text.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter == '-');
+
     /// <summary>Places an order, or returns the existing order with the same ID. Returns null if the stock is too low.</summary>
     public async Task<Order?> PlaceAsync(OrderRequest request, CancellationToken cancellationToken)
     {
-        if (request.Quantity < 1 || !IsName(request.Id) || !IsName(request.Item))
-        {
-            throw new InvalidRequestException(
-                RequestError.Contradiction, "An order has an id and an item of letters, digits and '-', and a quantity from 1.");
-        }
-
-        await using LockHandle shelf = await store.Locks.AcquireAsync($"locks/{Shelf}{request.Item}", Briefly, cancellationToken);
+        await using LockHandle shelf = await LockShelfAsync(request.Item, cancellationToken);
         if (await store.GetAsync(Orders + request.Id, cancellationToken: cancellationToken) is { } taken)
             return taken.ValueAs(ShopJson.Default.Order);
         KeyValue? stock = await store.GetAsync(ShelfOf(request.Item), cancellationToken: cancellationToken);
@@ -50,6 +50,22 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
         return order;
     }
 
+    /// <summary>Sets an item's stock, and returns its new ETag. Returns null if the stock has changed since the given ETag, as by an order.</summary>
+    public async Task<string?> CorrectStockAsync(string item, int count, string? etag, CancellationToken cancellationToken)
+    {
+        await using LockHandle shelf = await LockShelfAsync(item, cancellationToken);
+        (bool matches, long revision) = await shelf.TransactWithRevisionAsync(
+            async transaction =>
+            {
+                if (await transaction.GetPairAsync(ShelfOf(item)) is not { } stock || ETagOf(stock.ModRevision) != etag)
+                    return false;
+                transaction.Put(ShelfOf(item), count.ToString(CultureInfo.InvariantCulture));
+                return true;
+            },
+            cancellationToken);
+        return matches ? ETagOf(revision) : null;
+    }
+
     /// <summary>Reads the stock, the orders and the invoices.</summary>
     public async Task<ShopView> ShowAsync(CancellationToken cancellationToken)
     {
@@ -66,6 +82,6 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
             [.. Items(2).Select(static pair => pair.ValueAs(ShopJson.Default.Invoice)!)]);
     }
 
-    private static bool IsName(string? text) =>
-        text is { Length: > 0 and <= 64 } && text.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter == '-');
+    private ValueTask<LockHandle> LockShelfAsync(string item, CancellationToken cancellationToken) =>
+        store.Locks.AcquireAsync($"locks/{ShelfOf(item)}", Briefly, cancellationToken);
 }

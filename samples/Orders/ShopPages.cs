@@ -1,9 +1,11 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Mvc;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using RaftKv.Hosting;
 
 namespace RaftKv.Samples.Orders;
 
@@ -17,6 +19,7 @@ internal static class ShopPages
         builder.Logging.SetMinimumLevel(LogLevel.Warning);
         builder.Services.Configure<ShopSettings>(builder.Configuration.GetSection("Shop"));
         builder.Services.AddSingleton<Shop>();
+        builder.Services.AddRaftKvExceptionHandler();
         builder.Services.ConfigureHttpJsonOptions(static json => json.SerializerOptions.TypeInfoResolverChain.Insert(0, ShopJson.Default));
     }
 
@@ -24,30 +27,47 @@ internal static class ShopPages
     {
         app.MapGet("/", static () => Results.File(Path.Combine(AppContext.BaseDirectory, "Page/index.html"), "text/html; charset=utf-8"));
         app.MapGet("/shop.js", static () => Results.File(Path.Combine(AppContext.BaseDirectory, "Page/shop.js"), "text/javascript"));
-        app.MapGet("/shop", static (Shop shop, CancellationToken cancel) => RespondAsync(async () => Results.Ok(await shop.ShowAsync(cancel))));
-        app.MapPost("/orders", static (OrderRequest request, Shop shop, CancellationToken cancel) =>
-            RespondAsync(async () => await shop.PlaceAsync(request, cancel) is { } order
-                ? Results.Ok(order)
-                : Results.Problem($"There is not enough {request.Item}.", statusCode: StatusCodes.Status409Conflict)));
+        app.MapGet("/shop", static (Shop shop, CancellationToken cancel) => shop.ShowAsync(cancel));
+        app.MapPost("/orders", PlaceOrderAsync);
+        app.MapGet("/orders/changes", static (IKeyValueStore store, HttpContext http) =>
+            TypedResults.ServerSentEvents(store.StreamFeedAsync(KeyRange.Prefix(Shop.Orders), http)));
+        app.MapGet("/invoices/changes", static (IKeyValueStore store, HttpContext http) =>
+            TypedResults.ServerSentEvents(store.StreamFeedAsync(KeyRange.Prefix(Shop.Invoices), http)));
+        app.MapGet("/stock/{item}", GetStockAsync);
+        app.MapPut("/stock/{item}", CorrectStockAsync);
         if (app.Configuration.GetValue<bool>("StopsWithInput"))
             StopWithInput(app.Lifetime);
     }
 
-    // A client that gets 503 can retry with the same ID, and still creates only one order.
-    public static async Task<IResult> RespondAsync(Func<Task<IResult>> response)
+    // After 503 or 504, a client can retry with the same ID, and still creates only one order.
+    private static async Task<IResult> PlaceOrderAsync(OrderRequest request, Shop shop, CancellationToken cancel)
     {
-        try
+        if (request.Quantity < 1 || !Shop.IsName(request.Id) || !Shop.IsName(request.Item))
         {
-            return await response();
+            return Results.Problem(
+                "An order has an id and an item of letters, digits and '-', and a quantity from 1.", statusCode: StatusCodes.Status400BadRequest);
         }
-        catch (InvalidRequestException wrong)
-        {
-            return Results.Problem(wrong.Message, statusCode: StatusCodes.Status400BadRequest);
-        }
-        catch (RaftKvException failed)
-        {
-            return Results.Problem(failed.Message, statusCode: StatusCodes.Status503ServiceUnavailable);
-        }
+        return await shop.PlaceAsync(request, cancel) is { } order
+            ? Results.Ok(order)
+            : Results.Problem($"There is not enough {request.Item}.", statusCode: StatusCodes.Status409Conflict);
+    }
+
+    private static async Task<IResult> GetStockAsync(string item, IKeyValueStore store, HttpContext http, CancellationToken cancel)
+    {
+        if (await store.GetAsync(Shop.ShelfOf(item), cancellationToken: cancel) is not { } stock)
+            return Results.NotFound();
+        http.Response.Headers.ETag = Shop.ETagOf(stock.ModRevision);
+        return Results.Text(stock.ValueText, "application/json");
+    }
+
+    private static async Task<IResult> CorrectStockAsync(string item, [FromBody] int count, Shop shop, HttpContext http, CancellationToken cancel)
+    {
+        if (count < 0 || !Shop.IsName(item))
+            return Results.Problem("An item has letters, digits and '-', and a count from 0.", statusCode: StatusCodes.Status400BadRequest);
+        if (await shop.CorrectStockAsync(item, count, http.Request.Headers.IfMatch, cancel) is not { } etag)
+            return Results.Problem("The stock has changed. Read it, and send its ETag.", statusCode: StatusCodes.Status412PreconditionFailed);
+        http.Response.Headers.ETag = etag;
+        return Results.NoContent();
     }
 
     private static void StopWithInput(IHostApplicationLifetime lifetime) => Task.Factory.StartNew(

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using Microsoft.Playwright;
 using RaftKv.Client;
 using RaftKv.Samples.Cluster.Processes;
 
@@ -50,6 +51,23 @@ public sealed partial class OrdersTests
             Enumerable.Range(1, sold), books["invoices"]!.AsArray().Select(invoice => (int)invoice!["number"]!).Order());
         Assert.Equal(10_000 - sold, (int)books["stock"]!.AsArray().Single(stock => (string?)stock!["item"] == "tea")!["count"]!);
         await RequireShippedAndReportedAsync(ports[7], sold);
+    }
+
+    [Fact]
+    public async Task The_page_shows_an_order_and_its_invoice_from_the_feeds()
+    {
+        await using Browser browser = await Browser.OpenAsync();
+        using TemporaryFolder folder = new();
+        int[] ports = [.. FreePorts.Pick(10).Select(free => free.Port)];
+        using HttpClient client = new();
+        using ShopProcess shop = ShopProcess.Start($"--Ports={string.Join(',', ports)}", $"--Data={folder.Path}");
+        await ShopProcess.ReadyAsync(client, ports[0]);
+        IPage page = await browser.NewPageAsync(800, 600);
+        await page.GotoAsync($"http://127.0.0.1:{ports[0]}/");
+
+        await ShopProcess.OrderAsync(client, [ports[0]], "first");
+
+        await Assertions.Expect(page.Locator("#orders td")).ToHaveTextAsync(["first", "1 tea", "1", "4.50"]);
     }
 
     private static async Task RequireShippedAndReportedAsync(int port, int sold)

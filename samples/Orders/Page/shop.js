@@ -1,21 +1,22 @@
 const shown = 20;
 const answer = document.getElementById("answer");
+let frame;
 
 // Each order has its own ID, so sending it twice creates only one order.
 async function order(item) {
     const body = JSON.stringify({ id: crypto.randomUUID(), item, quantity: 1 });
     for (let tries = 0; tries < 10; tries++) {
         const response = await fetch("/orders", { method: "POST", headers: { "Content-Type": "application/json" }, body }).catch(() => null);
-        if (response?.ok || response?.status === 409) {
-            answer.textContent = response.ok ? `One ${item} is ordered.` : `There is no ${item} left.`;
-            return show();
+        if (response && response.status !== 503 && response.status !== 504) {
+            answer.textContent = response.ok ? `One ${item} is ordered.` : (await response.json()).detail;
+            return showStock();
         }
         await new Promise(resolve => setTimeout(resolve, 500));
     }
     answer.textContent = "The shop does not answer.";
 }
 
-async function show() {
+async function showStock() {
     const response = await fetch("/shop").catch(() => null);
     if (!response?.ok)
         return;
@@ -27,8 +28,26 @@ async function show() {
         button.onclick = () => order(item);
         return button;
     }));
-    const invoices = new Map(shop.invoices.map(invoice => [invoice.order, invoice]));
-    const rows = shop.orders.map(({ id, item, quantity }) => ({ id, item, quantity, invoice: invoices.get(id) }));
+}
+
+// Keeps a copy of a feed's records by their IDs. After a broken connection, the browser resumes the feed on any replica.
+function follow(name) {
+    const records = new Map();
+    const changes = new EventSource(`/${name}/changes`);
+    const on = (type, apply) => changes.addEventListener(type, event => {
+        const { key, value } = JSON.parse(event.data);
+        apply(key?.slice(name.length + 1), value);
+        cancelAnimationFrame(frame);
+        frame = requestAnimationFrame(showOrders);
+    });
+    on("reset", () => records.clear());
+    on("put", (id, value) => records.set(id, JSON.parse(value)));
+    on("delete", id => records.delete(id));
+    return records;
+}
+
+function showOrders() {
+    const rows = [...orders.values()].map(({ id, item, quantity }) => ({ id, item, quantity, invoice: invoices.get(id) }));
     const place = row => row.invoice?.number ?? Number.MAX_SAFE_INTEGER;
     rows.sort((one, other) => place(other) - place(one));
     document.getElementById("orders").replaceChildren(...rows.slice(0, shown).map(({ id, item, quantity, invoice }) => {
@@ -39,5 +58,7 @@ async function show() {
     }));
 }
 
-await show();
-setInterval(show, 1000);
+const orders = follow("orders");
+const invoices = follow("invoices");
+await showStock();
+setInterval(showStock, 1000);
