@@ -123,7 +123,11 @@ public sealed class MemoryCluster : IAsyncDisposable
         Heal();
         // Finish the members' last writes while all of them run. A write that outlasts the quorum would delay its member's stop.
         await Task.WhenAll(_stores.OfType<KeyValueStore>().Select(static store => store.SnapshotObjectsAsync())).ConfigureAwait(false);
-        await Task.WhenAll(_stores.OfType<KeyValueStore>().Select(static store => store.DisposeAsync().AsTask())).ConfigureAwait(false);
+        // Announce a joint shutdown. Otherwise the leader would try until its stop timeout to hand over to members that have already stopped.
+        Task[] announcements =
+            [.. _stores.Where(static store => store is { IsClosed: false }).Select(static store => store.PrepareStopAsync(TimeSpan.Zero))];
+        await Task.WhenAll([.. announcements, .. _stores.OfType<KeyValueStore>().Select(static store => store.DisposeAsync().AsTask())])
+            .ConfigureAwait(false);
     }
 
     private static bool IsLeader(KeyValueStore store) => store.Status is { Role: Role.Leader, Fault: null };
