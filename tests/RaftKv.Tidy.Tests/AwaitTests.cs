@@ -20,7 +20,7 @@ public sealed class AwaitTests
         "RevisionSignal", "ChangeFeed", "WatchHub", "WatchSet",
 
         // These pass on the batches of a watch and the snapshots of a view, which arrive on the thread pool.
-        "LeaderLossMonitor.GuardAsync", "Requirement.ExplainCancellationAsync",
+        "LeaderLossMonitor.GuardAsync", "LeaderLossMonitor.ExplainCancellationAsync",
 
         // These call a cloud SDK, which needs the thread pool anyway.
         "BucketRequest", "BucketTarget", "RangeRequestStream",

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using RaftKv.Node.Threads;
+using RaftKv.Storage;
 
 namespace RaftKv.Calls;
 
@@ -49,7 +50,7 @@ internal sealed class LeaderLossMonitor(CallTimeout timeout, Func<KeyRange, Rang
     private LinkedListNode<Requirement> Add(Requirement requirement)
     {
         LinkedListNode<Requirement> node;
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             node = _requirements.AddLast(requirement);
             if (_isProbing)
@@ -62,7 +63,7 @@ internal sealed class LeaderLossMonitor(CallTimeout timeout, Func<KeyRange, Rang
 
     private void Remove(LinkedListNode<Requirement> node)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (node.List is not null)
                 _requirements.Remove(node);
@@ -77,7 +78,7 @@ internal sealed class LeaderLossMonitor(CallTimeout timeout, Func<KeyRange, Rang
         {
             await InPlaceTask.Delay(ProbeInterval, clock).InPlace();
             KeyRange? key;
-            lock (_lock)
+            using (Uninterruptible.Enter(_lock))
             {
                 key = _requirements.First?.Value.Key;
                 _isProbing = key is not null;
@@ -108,7 +109,7 @@ internal sealed class LeaderLossMonitor(CallTimeout timeout, Func<KeyRange, Rang
     private void EndAll(Exception outage)
     {
         Requirement[] requirements;
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             requirements = [.. _requirements];
             _requirements.Clear();
