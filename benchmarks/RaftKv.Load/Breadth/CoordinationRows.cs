@@ -47,6 +47,12 @@ internal static class CoordinationRows
         }),
         new("counter", "N concurrent additions to a counter", 10, Both, b => Ready(() =>
             Task.WhenAll(Enumerable.Range(0, b.N).Select(_ => b.Store.Counters.AddAsync("counter").AsTask())))) { IsLinear = true },
+        new("counter-expiring", "a new counter with a time to live among N", 100, Both, async b =>
+        {
+            await RepeatAsync(b.N, number => b.Store.Counters.AddAsync(Key(number), 1, Hour).AsTask());
+            int created = b.N;
+            return new(() => b.Store.Counters.AddAsync(Key(created++), 1, Hour).AsTask());
+        }),
 
         Backlog("queue-turn", "enqueuing, taking and completing with N ready items", TimeSpan.Zero, TakeOneAsync),
         Backlog("queue-delayed", "enqueuing, taking and completing with N scheduled items", Hour, TakeOneAsync),

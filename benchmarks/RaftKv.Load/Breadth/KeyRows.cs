@@ -99,6 +99,20 @@ internal static class KeyRows
         Filled("watch-history", "a watch that replays N changes", b =>
             b.Store.WatchAsync(Keys, new WatchOptions { FromRevision = 1 }).SelectMany(static batch => batch.Events).Take(b.N).CountAsync().AsTask())
             with { IsLinear = true },
+        Filled("feed-open", "a feed's first N keys", b =>
+            b.Store.ReadFeedAsync(Keys).FirstAsync(static next => next.Kind == FeedEventKind.Progress).AsTask()) with { IsLinear = true },
+        new("feed-resume", "resuming a feed of N keys for one change", 1000, Both, async b =>
+        {
+            await b.FillAsync();
+            string cursor = (await b.Store.ReadFeedAsync(Keys).FirstAsync(static next => next.Kind == FeedEventKind.Progress)).Cursor;
+            await b.Member.PutAsync(Key(7), Value);
+            return new(() => b.Store.ReadFeedAsync(Keys, cursor).FirstAsync(static next => next.Kind == FeedEventKind.Put).AsTask());
+        }),
+        Idle("idle-feeds", "a put beside N idle feeds", (b, prefix) =>
+        {
+            b.Keep(b.Store.ReadFeedAsync(KeyRange.Prefix(prefix), cancellationToken: b.Stop).CountAsync().AsTask());
+            return Task.CompletedTask;
+        }),
         Idle("idle-watches", "a put beside N idle watches", (b, prefix) =>
         {
             b.Keep(b.Store.WatchAsync(KeyRange.Prefix(prefix), b.Stop).CountAsync().AsTask());
@@ -129,6 +143,14 @@ internal static class KeyRows
             await b.FillAsync(value: Device.SampleJson);
             PrefixView<Device> view = b.Keep(await OpenViewAsync(b, Prefix));
             return new(async () => await view.WaitAsync((await b.Store.PutAsync(Key(7), Device.SampleJson)).Revision));
+        }),
+        new("view-changes", "listing one change in a view of N keys", 1000, Both, async b =>
+        {
+            await b.FillAsync(value: Device.SampleJson);
+            PrefixView<Device> view = b.Keep(await OpenViewAsync(b, Prefix));
+            PrefixSnapshot<Device> earlier = view.Current;
+            PrefixSnapshot<Device> later = await view.WaitAsync((await b.Store.PutAsync(Key(7), Device.SampleJson)).Revision);
+            return new(() => Task.FromResult(later.ChangesSince(earlier).Single()));
         }),
         Idle("idle-views", "a put beside N idle views", async (b, prefix) => b.Keep(await OpenViewAsync(b, prefix)))
             with { Limit = Limit.TimesBytes(2, "idle-views", 1) },

@@ -62,6 +62,7 @@ internal static class OperatorRows
         Page("search", "a vain search in N keys", 1000, Fill, "keys?find=missing") with { IsLinear = true },
         Page("history", "a page of a key's N versions", 300, b => RepeatAsync(b.N, _ => b.Member.PutAsync("key", Value).AsTask()), "history?key=key"),
         Page("leases", "a page of N leases", 300, HoldLocksAsync, "leases"),
+        Page("locks", "a page of N locks", 300, HoldLocksAsync, "locks"),
         Page("jobs", "N jobs", 10, HostingRows.StartJobsAsync, "jobs") with { IsLinear = true },
         Page("objects", "the list with an object of N entries", 1000, OpenStockAsync, "objects"),
         Page(
