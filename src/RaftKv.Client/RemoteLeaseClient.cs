@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Globalization;
 using System.Security.Cryptography;
 using Grpc.Core;
 using RaftKv.Calls;
@@ -51,10 +50,10 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner, ClientAdm
         using AdmittedCall? call =
             HoldRenewalScope.IsActive || admission.IsLaterStep ? null : await admission.AdmitRenewalAsync(cancellationToken).InPlace();
         HoldRenewalScope? hold = HoldRenewalScope.Find(id);
-        long keyCreateRevision = hold?.KeyCreateRevision ?? 0;
+        HeldKeys keys = hold?.Keys ?? default;
         ValueTask<long> renewalTask = call is null
-            ? callRunner.RunAsync(CallRetryKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id, keyCreateRevision), cancellationToken)
-            : callRunner.RunAsync(CallRetryKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id, keyCreateRevision), call.Value);
+            ? callRunner.RunAsync(CallRetryKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id, keys), cancellationToken)
+            : callRunner.RunAsync(CallRetryKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id, keys), call.Value);
         long ttlSeconds = await renewalTask.ConfigureAwait(false);
         if (ttlSeconds == SessionWriteLimits.TtlForMissingHoldKey && hold is not null)
         {
@@ -121,10 +120,11 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner, ClientAdm
         }
     }
 
-    private static async Task<long> KeepAliveAsync(CallAttempt attempt, long id, long keyCreateRevision)
+    private static async Task<long> KeepAliveAsync(CallAttempt attempt, long id, HeldKeys keys)
     {
-        CallOptions options = keyCreateRevision == 0 ? attempt.Options : attempt.Options.WithHeaders(
-            [.. attempt.Options.Headers!, new(SessionWriteLimits.HoldRevisionHeaderName, keyCreateRevision.ToString(CultureInfo.InvariantCulture))]);
+        CallOptions options = keys.Count == 0
+            ? attempt.Options
+            : attempt.Options.WithHeaders([.. attempt.Options.Headers!, new(SessionWriteLimits.HeldKeysHeaderName, keys.ToString())]);
         using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call =
             attempt.Endpoint.LeaseRenewalClient.LeaseKeepAlive(options);
         try

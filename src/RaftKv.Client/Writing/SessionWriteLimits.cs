@@ -17,10 +17,10 @@ internal static class SessionWriteLimits
     /// <summary>The header of a lease grant whose ID is random. No earlier write refers to that lease, so the grant need not wait for them.</summary>
     public const string RandomLeaseIdHeaderName = "raftkv-random-id";
 
-    /// <summary>The header of a hold's renewal, with the create revision of the holder's key. The leader checks that the key still exists.</summary>
-    public const string HoldRevisionHeaderName = "raftkv-hold-revision";
+    /// <summary>The header of a hold's renewal, with the create revisions of the holder's keys. The leader checks that they still exist.</summary>
+    public const string HeldKeysHeaderName = "raftkv-held-keys";
 
-    /// <summary>The time to live in the response to such a renewal, if the lease exists but the key is gone.</summary>
+    /// <summary>The time to live in the response to such a renewal, if the lease exists but one of the keys is gone.</summary>
     public const long TtlForMissingHoldKey = -2;
 
     /// <summary>The maximum size of a stream message.</summary>

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
@@ -89,7 +88,7 @@ internal sealed class LeaseService(
         IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> responses, ServerCallContext context,
         CancellationToken token)
     {
-        long keyCreateRevision = ReadHoldRevision(context);
+        HeldKeys keys = ReadHeldKeys(context);
         while (await requests.MoveNext(token).ConfigureAwait(false))
         {
             long id = requests.Current.ID;
@@ -99,7 +98,7 @@ internal sealed class LeaseService(
             LeaseKeepAliveResponse response = new() { Header = headers.ForCurrentRevision(), ID = id };
             try
             {
-                (TimeSpan timeToLive, bool isKeyGone) = await store.LeaseService.RenewAsync(id, keyCreateRevision, token).ConfigureAwait(false);
+                (TimeSpan timeToLive, bool isKeyGone) = await store.LeaseService.RenewAsync(id, keys, token).ConfigureAwait(false);
                 response.TTL = isKeyGone ? SessionWriteLimits.TtlForMissingHoldKey : CeilingSeconds(timeToLive);
             }
             catch (RaftKvException e) when (e.Error == RaftKvError.LeaseNotFound)
@@ -110,12 +109,11 @@ internal sealed class LeaseService(
         }
     }
 
-    private static long ReadHoldRevision(ServerCallContext context)
+    private static HeldKeys ReadHeldKeys(ServerCallContext context)
     {
-        const string name = SessionWriteLimits.HoldRevisionHeaderName;
-        return long.TryParse(context.GetHeader(name) ?? "0", NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
-            ? revision
-            : throw new RpcException(new Status(StatusCode.InvalidArgument, $"The header {name} must be a revision, or be left out."));
+        const string name = SessionWriteLimits.HeldKeysHeaderName;
+        return context.GetHeader(name) is not { } text ? default : HeldKeys.Parse(text) ?? throw new RpcException(
+            new Status(StatusCode.InvalidArgument, $"The header {name} must be two revisions and a count, or be left out."));
     }
 
     private static long CeilingSeconds(TimeSpan time) => (long)Math.Ceiling(time.TotalSeconds);

@@ -7,8 +7,8 @@ internal abstract class LeaseCall(LeaseRequest request)
 
     public bool IsKeepAlive => request.IsKeepAlive;
 
-    /// <inheritdoc cref="HoldRenewalScope.KeyCreateRevision"/>
-    public long KeyCreateRevision => request.KeyCreateRevision;
+    /// <inheritdoc cref="HoldRenewalScope.Keys"/>
+    public HeldKeys Keys => request.Keys;
 
     /// <summary>Whether the caller has stopped waiting.</summary>
     public abstract bool HasCallerStoppedWaiting { get; }

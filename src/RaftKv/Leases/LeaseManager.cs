@@ -374,12 +374,12 @@ internal sealed class LeaseManager
     // The holder's member may lag for any time, so only the leader can tell. Its state has every write that was acknowledged before the request.
     private LeaderLeaseResponse CheckKey(LeaseCall call, LeaderLeaseResponse response)
     {
-        if (call.KeyCreateRevision == 0)
+        if (call.Keys.Count == 0)
             return response with { Outcome = LeaseRequestOutcome.AliveWithoutKeyCheck };
         try
         {
-            bool hasKey = response.KeyDetachedRevision <= call.KeyCreateRevision || _reader.Read(view =>
-                view.KeysOfLease(call.LeaseId).Any(key => view.Get(key.Span)?.CreateRevision == call.KeyCreateRevision));
+            bool hasKey = response.KeyDetachedRevision <= call.Keys.FirstRevision || _reader.Read(view =>
+                view.KeysOfLease(call.LeaseId).Where(key => call.Keys.Includes(view.Get(key.Span)?.CreateRevision)).Skip(call.Keys.Count - 1).Any());
             return response with { Outcome = hasKey ? LeaseRequestOutcome.Alive : LeaseRequestOutcome.KeyGone, KeyDetachedRevision = 0 };
         }
         catch (RaftKvException)

@@ -9,7 +9,7 @@ namespace RaftKv.Leases;
 /// <code>version: 1 byte (1), kind: 1 byte (1 request, 2 response), number: 8 bytes, count: varint, then for each
 /// request: lease: 8 bytes, whether to renew it: 1 byte; response: verdict: 1 byte, time to live and remaining: varints, milliseconds.</code>
 /// Kind 6 is the urgent copy of a response. It adds <see cref="LeaderLeaseResponse.KeyDetachedRevision"/> to each, as a varint.
-/// Kind 7 is a request that adds <see cref="LeaseCall.KeyCreateRevision"/> to each, as a varint. Releases up to 0.10 ignore it.
+/// Kind 7 is a request that adds the three numbers of <see cref="HeldKeys"/> to each, as varints. Releases up to 0.10 ignore it.
 /// </remarks>
 internal static class LeaseMessageCodec
 {
@@ -30,8 +30,11 @@ internal static class LeaseMessageCodec
         {
             writer.WriteInt64(call.LeaseId);
             writer.WriteFlag(call.IsKeepAlive);
-            if (withKeys)
-                writer.WriteVarint(call.KeyCreateRevision);
+            if (!withKeys)
+                continue;
+            writer.WriteVarint(call.Keys.FirstRevision);
+            writer.WriteVarint(call.Keys.LastRevision);
+            writer.WriteVarint(call.Keys.Count);
         }
     });
 
@@ -63,7 +66,7 @@ internal static class LeaseMessageCodec
         for (int i = 0; i < count && !reader.HasFailed; i++)
         {
             if (isRequest)
-                requests.Add(new(reader.ReadInt64(), reader.ReadFlag(), kind == RequestWithKeysKind ? reader.ReadVarint(long.MaxValue) : 0));
+                requests.Add(new(reader.ReadInt64(), reader.ReadFlag(), kind == RequestWithKeysKind ? ReadKeys(ref reader) : default));
             else
                 responses.Add(ReadResponse(ref reader, isUrgentCopy: kind == ResponseCopyKind));
         }
@@ -71,6 +74,9 @@ internal static class LeaseMessageCodec
             return default;
         return isRequest ? (requestId, requests, null) : (requestId, null, responses);
     }
+
+    private static HeldKeys ReadKeys(ref FieldReader reader) =>
+        new(reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue), (int)reader.ReadVarint(HeldKeys.CountMax));
 
     private static LeaderLeaseResponse ReadResponse(ref FieldReader reader, bool isUrgentCopy) =>
         new((LeaseRequestOutcome)reader.ReadByte(), reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue))

@@ -271,7 +271,7 @@ internal sealed class LeaseRequestRouter(LazyRaftNode node, LeaseManager manager
         for (int i = 0; i < responses.Count; i++)
         {
             (LocalLeaseCall call, LeaderLeaseResponse response) = (batch.Calls[i], responses[i]);
-            if (response.Outcome == LeaseRequestOutcome.AliveWithoutKeyCheck && call.KeyCreateRevision != 0)
+            if (response.Outcome == LeaseRequestOutcome.AliveWithoutKeyCheck && call.Keys.Count > 0)
             {
                 lock (_lock)
                     _unsentCalls.Add(call);

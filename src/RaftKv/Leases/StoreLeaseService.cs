@@ -88,20 +88,20 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
     public async ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
         HoldRenewalScope? hold = HoldRenewalScope.Find(id);
-        (TimeSpan timeToLive, bool isKeyGone) = await RenewAsync(id, hold?.KeyCreateRevision ?? 0, cancellationToken).InPlace();
+        (TimeSpan timeToLive, bool isKeyGone) = await RenewAsync(id, hold?.Keys ?? default, cancellationToken).InPlace();
         if (isKeyGone)
             hold!.ReportKeyGone();
         return new LeaseGrant { Id = id, TimeToLive = timeToLive };
     }
 
-    /// <summary>Renews a lease. Unless the revision is 0, the leader also checks that the lease has a key with that create revision.</summary>
+    /// <summary>Renews a lease. The leader also checks that the lease has the given keys.</summary>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
-    public async ValueTask<(TimeSpan TimeToLive, bool IsKeyGone)> RenewAsync(long id, long keyCreateRevision, CancellationToken cancellationToken)
+    public async ValueTask<(TimeSpan TimeToLive, bool IsKeyGone)> RenewAsync(long id, HeldKeys keys, CancellationToken cancellationToken)
     {
         StoreCallDeadline deadline = _node.CallTimeout.StartDeadline();
         await _proposer.WaitForActiveFormatAsync(MachineFormat.FirstWithLeases, cancellationToken).InPlace();
         LeaderLeaseResponse response = await deadline.WithDeadline(
-            _router.RequestAsync(new LeaseRequest(id, IsKeepAlive: true, keyCreateRevision), cancellationToken), WriteOutcome.Unknown).InPlace();
+            _router.RequestAsync(new LeaseRequest(id, IsKeepAlive: true, keys), cancellationToken), WriteOutcome.Unknown).InPlace();
         if (response.Outcome == LeaseRequestOutcome.NotFound)
             throw StoreProposer.LeaseNotFoundError(id);
         return (TimeSpan.FromMilliseconds(response.TimeToLiveMillis), response.Outcome == LeaseRequestOutcome.KeyGone);

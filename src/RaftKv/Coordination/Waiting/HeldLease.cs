@@ -3,6 +3,9 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftKv.Coordination;
 
 /// <summary>A lease that one holder is using, and how long it can be relied on. The pool's lock guards the mutable state.</summary>
+/// <remarks>
+/// Several holds can have one lease. Each then gets a share, which ends with the lease or alone. The pool renews only the lease itself.
+/// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "A source without a timer holds nothing, and its token is looked at later.")]
 internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLive, long sentAt, TimeProvider timeProvider)
 {
@@ -17,7 +20,14 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     // When each keep-alive in flight became due.
     private List<long>? _renewalsInFlight;
 
+    // Also the lock for itself.
+    private HashSet<HeldLease>? _shares;
+    private HeldLease? _sharedLease;
+
     public long Id => id;
+
+    /// <summary>Whether other holds have the same lease, which must then outlast this hold.</summary>
+    public bool IsShare => _sharedLease is not null;
 
     public TimeSpan TimeToLive => timeToLive;
 
@@ -25,7 +35,7 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     public bool IsOfBarrier { get; set; }
 
     /// <summary>When the last successful grant or keep-alive was sent. The leader counts the time to live from a later moment.</summary>
-    public long RenewalSentAt => Volatile.Read(ref _renewalSentAt);
+    public long RenewalSentAt => Volatile.Read(ref (_sharedLease ?? this)._renewalSentAt);
 
     /// <summary>The hold that ends with this lease. Null if the lease has no key yet, or is shared by several keys.</summary>
     public WaitQueueEntry? Hold { get => Volatile.Read(ref field); set => Interlocked.Exchange(ref field, value); }
@@ -62,6 +72,32 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
 
     public void RecordRenewal(long renewalSentAt) => Volatile.Write(ref _renewalSentAt, Math.Max(renewalSentAt, _renewalSentAt));
 
+    /// <summary>Returns a share for one more hold. Its key must have a create revision of its own, by which renewals check it.</summary>
+    public HeldLease CreateShare()
+    {
+        HeldLease share = new(store, id, timeToLive, sentAt: 0, timeProvider) { _sharedLease = this };
+        HashSet<HeldLease> shares = LazyInitializer.EnsureInitialized(ref _shares, static () => []);
+        lock (shares)
+            shares.Add(share);
+        if (EndReason is { } reason)
+            share.End(reason);
+        return share;
+    }
+
+    /// <summary>If this is a share, tells the shared lease to expect its key no longer.</summary>
+    public void LeaveSharedLease()
+    {
+        if (_sharedLease?._shares is not { } shares)
+            return;
+        lock (shares)
+            shares.Remove(this);
+    }
+
+    /// <summary>The holds whose keys the lease should have, oldest first.</summary>
+    public WaitQueueEntry[] ListHolds() => Hold is { } hold
+        ? [hold]
+        : [.. ListShares().Select(static share => share.Hold).OfType<WaitQueueEntry>().OrderBy(static entry => entry.CreateRevision)];
+
     /// <summary>Starts work for the lease in its holder's execution context, by which a decorator may route requests.</summary>
     public void RunInHolderContext(Action work)
     {
@@ -86,6 +122,8 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
         // After a process pause, a release or a deleted key can be noticed before the timer has found the real cause.
         Interlocked.CompareExchange(ref _endReason, IsSurelyUnexpired ? reason : HoldEndReason.NotRenewed, null);
         Hold?.CancelHolderToken();
+        foreach (HeldLease share in ListShares())
+            share.NotifyHolder(reason);
     }
 
     /// <summary>Notifies the holder and the library that they can no longer rely on the lease.</summary>
@@ -97,5 +135,15 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
             lease._internalLostSource.Cancel();
             lease.Hold?.OnEnded();
         });
+        foreach (HeldLease share in ListShares())
+            share.End(reason);
+    }
+
+    private HeldLease[] ListShares()
+    {
+        if (Volatile.Read(ref _shares) is not { } shares)
+            return [];
+        lock (shares)
+            return [.. shares];
     }
 }

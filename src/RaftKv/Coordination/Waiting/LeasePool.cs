@@ -5,7 +5,7 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Coordination;
 
 /// <summary>
-/// The leases of all holds on one store. Each lease has one holder at a time. One timer renews all of them, and notifies holders that have lost
+/// The leases of all holds on one store. Each lease has one user at a time. One timer renews all of them, and notifies holders that have lost
 /// theirs. Returned leases are reused, so acquiring and releasing a lock cost one write each.
 /// </summary>
 /// <param name="store">The store.</param>
@@ -16,6 +16,9 @@ namespace RaftKv.Coordination;
 internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider, TimeProvider? customLeaseClock = null)
 {
     private const int IdleLeasesMax = 64;
+
+    // Into how many parts the search for a missing key divides a lease's holds at each step. Two steps suffice for any set of partitions.
+    private const int KeySearchParts = 65;
 
     private static readonly TimeSpan CheckIntervalMax = TimeSpan.FromMilliseconds(250);
 
@@ -69,12 +72,18 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
     {
         lock (_lock)
             _heldLeases.Remove(lease);
+        lease.LeaveSharedLease();
         lease.End(reason);
     }
 
     /// <summary>Returns a lease to the pool. It must have no attached keys, and no writes in flight.</summary>
     public void Return(HeldLease lease)
     {
+        if (lease.IsShare)
+        {
+            lease.LeaveSharedLease();
+            return;
+        }
         lock (_lock)
         {
             _heldLeases.Remove(lease);
@@ -91,11 +100,13 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
     /// Revokes a lease and so deletes its keys. A pending write that uses the lease is rejected if it arrives later, so it leaves no key behind. If
     /// the revocation fails, the lease expires, because it is no longer renewed.
     /// </summary>
-    /// <param name="lease">The lease.</param>
+    /// <param name="lease">The lease. A share only ends, and the user of the shared lease must delete its key.</param>
     /// <param name="keys">Ranges that contain every key which the lease has, or may still get from a pending write.</param>
     public async ValueTask DiscardAndRevokeAsync(HeldLease lease, IReadOnlyList<KeyRange> keys)
     {
         StopRenewingAndNotify(lease, HoldEndReason.Released);
+        if (lease.IsShare)
+            return;
         lease.TrySwitchToHolderContext();
         try
         {
@@ -237,8 +248,10 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         WaitQueueEntry? renewedHold = null;
         try
         {
-            WaitQueueEntry? hold = lease.Hold;
-            if (await HoldRenewalScope.KeepAliveAsync(store.Leases, lease.Id, hold?.CreateRevision ?? 0).InPlace())
+            WaitQueueEntry[] holds = lease.ListHolds();
+            bool hasAllKeys = await KeepAliveAsync(lease.Id, holds).InPlace();
+            // A shared lease continues for the other holds, which must not wait for the search on a slow link.
+            if (hasAllKeys || lease.Hold is null)
             {
                 lock (_lock)
                 {
@@ -246,10 +259,8 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
                     renewedHold = lease.Hold;
                 }
             }
-            else if (!hold!.IsHolderDeletingKey)
-            {
-                hold.MarkLost();
-            }
+            if (!hasAllKeys)
+                await FindLossesAsync(lease.Id, holds).InPlace();
         }
         catch (Exception failure)
         {
@@ -266,5 +277,24 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
             lease.End(loss);
         else if (renewedHold is { AcquiredAt: not null })
             await KeyLossMonitor.CheckOwnershipAsync(renewedHold).InPlace();
+    }
+
+    // Returns whether all keys exist.
+    private ValueTask<bool> KeepAliveAsync(long id, WaitQueueEntry[] holds) => HoldRenewalScope.KeepAliveAsync(
+        store.Leases, id, holds.Length == 0 ? default : new HeldKeys(holds[0].CreateRevision, holds[^1].CreateRevision, holds.Length));
+
+    // The leader does not say which keys are gone, so further renewals ask about ever smaller parts.
+    private async Task FindLossesAsync(long id, WaitQueueEntry[] holds)
+    {
+        if (holds is not [var hold])
+            await Task.WhenAll(holds.Chunk((holds.Length + KeySearchParts - 1) / KeySearchParts).Select(SearchAsync)).InPlace();
+        else if (!hold.IsHolderDeletingKey)
+            hold.MarkLost();
+
+        async Task SearchAsync(WaitQueueEntry[] part)
+        {
+            if (Array.Exists(part, static entry => entry.Lease.EndReason is not { IsLoss: true }) && !await KeepAliveAsync(id, part).InPlace())
+                await FindLossesAsync(id, part).InPlace();
+        }
     }
 }
