@@ -105,6 +105,7 @@ internal static class OperatorCommandRunner
         ImportCommand.Create(output, new(variables)),
         ReplicatedObjectCommands.Create(output, () => new(variables)),
         JobCommands.Create(output, () => new(variables)),
+        PartitionCommands.Create(output, () => new(variables)),
         QueueCommands.Create(output, () => new(variables)),
         MaintenanceCommands.CreateCompactCommand(output, new(variables)),
         EraseCommand.Create(output, new(variables)),

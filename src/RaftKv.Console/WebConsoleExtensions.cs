@@ -7,6 +7,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Hosting;
 using RaftKv.Hosting.Jobs;
+using RaftKv.Hosting.Partitioning;
 using RaftKv.Hosting.Settings;
 using RaftKv.Hosting.Work;
 using RaftKv.WebConsole.Endpoints;
@@ -70,6 +71,7 @@ public static class WebConsoleExtensions
         new LockEndpoint(store, guard).Map(consoleRoutes);
         new ReplicatedObjectEndpoints(store, guard).Map(consoleRoutes);
         new JobEndpoint(new JobAdministrator(store, time, guard.WorkPrefix.Jobs), guard).Map(consoleRoutes);
+        new PartitionEndpoint(new PartitionAdministrator(store, guard.WorkPrefix.Partitions), guard).Map(consoleRoutes);
         new QueueEndpoints(store, adminHandler, guard).Map(consoleRoutes);
         new JobAndQueueControlEndpoints(adminHandler, guard).Map(consoleRoutes);
         new OperatorEndpoints(store, guard, time).Map(consoleRoutes);

@@ -17,8 +17,6 @@ namespace RaftKv.Hosting;
 /// </remarks>
 public static class JobExtensions
 {
-    private const int NameLengthMax = 64;
-
     /// <summary>Adds a job that is due at the times of a cron expression.</summary>
     /// <typeparam name="TJob">The job.</typeparam>
     /// <param name="builder">The store.</param>
@@ -95,12 +93,7 @@ public static class JobExtensions
 
     private static JobDefinition CreateDefinition(string name, ScheduleDefinition scheduleDefinition, MissedRuns missed, TimeSpan? timeout)
     {
-        ArgumentNullException.ThrowIfNull(name);
-        if (name.Length is 0 or > NameLengthMax || !name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.'))
-        {
-            throw new ArgumentException(
-                $"The job name '{name}' is invalid. Use 1 to {NameLengthMax} ASCII letters, digits, hyphens, underscores and dots.", nameof(name));
-        }
+        WorkName.Validate(name, "job");
         if (!Enum.IsDefined(missed))
             throw new ArgumentOutOfRangeException(
                 nameof(missed), missed, $"The job '{name}' has an invalid setting for missed runs. Use MissedRuns.RunOnce or MissedRuns.RunAll.");

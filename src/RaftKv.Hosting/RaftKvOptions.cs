@@ -73,7 +73,7 @@ public sealed class RaftKvOptions : StoreOptionsBase
     /// <value>Default false. If true, all data is lost when the application stops, and any number of instances can run in parallel.</value>
     public bool InMemory { get; set; }
 
-    /// <summary>Whether this replica starts no scheduled jobs, queue handlers and leader services, as in a restore drill.</summary>
+    /// <summary>Whether this replica starts no scheduled jobs, queue handlers, partitions and leader services, as in a restore drill.</summary>
     /// <value>Default false. The configuration key <c>RaftKv:SuspendBackgroundWork</c> also applies to clients and to stores with a key.</value>
     public bool SuspendBackgroundWork { get; set; }
 

@@ -2,7 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace RaftKv.Hosting;
 
-/// <summary>Where an application keeps its jobs and the names of its queues (docs/format.md).</summary>
+/// <summary>Where an application keeps its jobs, its partitions and the names of its queues (docs/format.md).</summary>
 internal sealed record WorkPrefix(string Value)
 {
     public const string DefaultValue = "raftkv/";
@@ -10,6 +10,8 @@ internal sealed record WorkPrefix(string Value)
     public static WorkPrefix Default { get; } = new(DefaultValue);
 
     public string Jobs => $"{Value}jobs/";
+
+    public string Partitions => $"{Value}partitions/";
 
     /// <summary>The prefix under which each queue has an empty key, so that operators can list queues. A queue's own keys may be anywhere.</summary>
     public string Queues => $"{Value}queues/";

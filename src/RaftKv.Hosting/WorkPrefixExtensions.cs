@@ -2,10 +2,13 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace RaftKv.Hosting;
 
-/// <summary>Separates the jobs and queues of applications that share a store.</summary>
+/// <summary>Separates the jobs, partitions and queues of applications that share a store.</summary>
 public static class WorkPrefixExtensions
 {
-    /// <summary>Keeps this application's jobs under <c>{prefix}jobs/</c>, and the names of its queues under <c>{prefix}queues/</c>.</summary>
+    /// <summary>
+    /// Keeps this application's jobs under <c>{prefix}jobs/</c>, its partitions under <c>{prefix}partitions/</c>, and the names of its queues under
+    /// <c>{prefix}queues/</c>.
+    /// </summary>
     /// <param name="builder">The store.</param>
     /// <param name="prefix">A prefix that ends with a slash, the same on all replicas. Without this call, it is <c>raftkv/</c>.</param>
     /// <remarks>

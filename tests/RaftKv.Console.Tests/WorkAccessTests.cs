@@ -14,7 +14,7 @@ public sealed class WorkAccessTests
     private static readonly string[] Changes =
     [
         "job-pause", "job-resume", "job-run", "job-cancel", "job-remove", "queue-pause", "queue-resume", "queue-requeue-all", "item-retry",
-        "item-delete",
+        "item-delete", "partitions-pause", "partitions-resume", "partitions-restart",
     ];
 
     [Fact]
@@ -46,7 +46,8 @@ public sealed class WorkAccessTests
         await using ConsoleHost host = await ConsoleHost.StartAsync(
             static console => console.AllowsWrites = true,
             add: static store => store.Services.AddSingleton(new ConfidentialPrefix("secret/"))
-                .AddSingleton(new ConfidentialPrefix("raftkv/jobs/secret/")));
+                .AddSingleton(new ConfidentialPrefix("raftkv/jobs/secret/")).AddSingleton(new ConfidentialPrefix("raftkv/partitions/secret/")));
+        await host.Store.PutAsync("raftkv/partitions/secret/partition-paused", "");
         foreach (string name in (string[])["secret", "open; `date`"])
         {
             await host.Store.PutAsync($"raftkv/jobs/{name}/state", "{");

@@ -49,6 +49,7 @@ public sealed class WorkToolTests
         await Until.True(() => work.Handled.Count == StuckWork.DeadLetters + 3, "all ready items are handled");
         string[] trail = [.. host.Log.Lines.Where(static line => line.Contains(" via=tool ", StringComparison.Ordinal))];
         IEnumerable<string> usedOperations = JobAndQueueAdminHandler.WriteOperations.Append(JobAndQueueAdminHandler.ListQueueItemsOperation)
+            .Where(static operation => !operation.StartsWith("partitions", StringComparison.Ordinal))
             .Except([JobAndQueueAdminHandler.SkipJobOperation, JobAndQueueAdminHandler.RetryRunningOperation]);
         Assert.All(
             usedOperations,

@@ -53,6 +53,7 @@ public static class StoreSimulation
         new("updates", UpdateWorkload.Draw, static (app, _) => new UpdateWorkload(app)),
         new("elections", ElectionWorkload.Draw, static (app, _) => new ElectionWorkload(app)),
         new("drains", DrainWorkload.Draw, static (app, _) => new DrainWorkload(app)),
+        new("partitions", PartitionWorkload.Draw, static (app, _) => new PartitionWorkload(app)),
     ];
 
     private static readonly WorkloadKind PatternKind =

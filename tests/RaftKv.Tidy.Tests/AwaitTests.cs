@@ -14,7 +14,7 @@ public sealed class AwaitTests
         // These call the application's functions, JSON converters, event handlers or streams.
         "OptimisticTransactionRunner", "OptimisticTransaction.GetAsync", "UpdatePipeline", "WatchedRangeCache", "LeaderChangedDispatcher",
         "StoreSnapshotCopy", "JsonExtensions", "RangeLoad",
-        "KeyValueStore.BackupAsync",
+        "KeyValueStore.BackupAsync", "PartitionRun.InvokeAsync",
 
         // These read the history for watches, which must not delay the apply thread.
         "RevisionSignal", "ChangeFeed", "WatchHub", "WatchSet",
@@ -61,7 +61,7 @@ public sealed class AwaitTests
         "Counters.WritePendingBatchesAsync", "ObjectCommandSender.RunSendLoopAsync",
 
         // Other background work starts these.
-        "BufferedQueueWatcher.RunAsync", "ObjectSnapshotManager.StoreSnapshotAsync",
+        "BufferedQueueWatcher.RunAsync", "ObjectSnapshotManager.StoreSnapshotAsync", "PartitionSession.RunPartitionAsync", "PartitionRun.InvokeAsync",
     ];
 
     // A thread of the library has no caller. The others restore the context in a scope, or pass the rule on to their callers.

@@ -7,7 +7,7 @@ using RaftKv.Operations;
 
 namespace RaftKv.Cli.Live;
 
-/// <summary>A subcommand of <c>raftkv jobs</c> or <c>raftkv queues</c> that changes a job, a queue or an item.</summary>
+/// <summary>A subcommand of <c>raftkv jobs</c>, <c>raftkv partitions</c> or <c>raftkv queues</c> that changes something.</summary>
 /// <param name="Name">The subcommand's name.</param>
 /// <param name="Operation">One of the <see cref="JobAndQueueAdminHandler.WriteOperations"/>.</param>
 /// <param name="Description">The help text.</param>
@@ -17,9 +17,11 @@ internal sealed record JobOrQueueControlCommand(string Name, string Operation, s
     public Command Create(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         Argument<string> nameArgument = new("name") { Description = "the name, as the command list shows it" };
-        Argument<string> itemIdArgument = new("id") { Description = "the item's ID" };
+        bool takesIndex = Operation == JobAndQueueAdminHandler.RestartPartitionOperation;
+        Argument<string> itemIdArgument =
+            takesIndex ? new("index") { Description = "the partition's number" } : new("id") { Description = "the item's ID" };
         Option<bool> yesOption = CommandOutputWriter.CreateYesOption();
-        bool takesItemId = Operation is JobAndQueueAdminHandler.RetryItemOperation or JobAndQueueAdminHandler.DeleteItemOperation;
+        bool takesItemId = takesIndex || Operation is JobAndQueueAdminHandler.RetryItemOperation or JobAndQueueAdminHandler.DeleteItemOperation;
         Command command = new(Name, Description) { nameArgument, WorkPrefixOption.Create() };
         if (takesItemId)
             command.Add(itemIdArgument);

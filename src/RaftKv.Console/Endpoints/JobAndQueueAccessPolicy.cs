@@ -4,12 +4,12 @@ using RaftKv.Hosting;
 
 namespace RaftKv.WebConsole.Endpoints;
 
-/// <summary>Hides jobs and queues that have confidential keys. A kind is <see cref="CheckNames.Job"/> or <see cref="CheckNames.Queue"/>.</summary>
+/// <summary>Hides jobs, partitions and queues that have confidential keys. A kind is their name among the <see cref="CheckNames"/>.</summary>
 internal static class JobAndQueueAccessPolicy
 {
     /// <summary>Whether lists and findings may name a job or queue.</summary>
     public static bool IsVisible(string kind, string name, WorkPrefix prefix, ConfidentialKeyRanges hiddenKeys) =>
-        !IsHidden(kind, name, prefix, hiddenKeys) && (kind == CheckNames.Job || !hiddenKeys.Contains(KeyRange.ToUtf8(prefix.Queues + name)));
+        !IsHidden(kind, name, prefix, hiddenKeys) && (kind != CheckNames.Queue || !hiddenKeys.Contains(KeyRange.ToUtf8(prefix.Queues + name)));
 
     /// <summary>Refuses a request about a job or queue that is hidden from its user. Returns the name.</summary>
     public static async Task<string> RequireAccessAsync(ConsoleRequestGuard guard, HttpContext context, string kind, string? name)
@@ -22,5 +22,12 @@ internal static class JobAndQueueAccessPolicy
     }
 
     private static bool IsHidden(string kind, string name, WorkPrefix prefix, ConfidentialKeyRanges hiddenKeys) =>
-        hiddenKeys.Overlaps(KeyRange.Prefix($"{(kind == CheckNames.Job ? prefix.Jobs : "")}{name}/"));
+        hiddenKeys.Overlaps(KeyRange.Prefix($"{PrefixOf(kind, prefix)}{name}/"));
+
+    private static string PrefixOf(string kind, WorkPrefix prefix) => kind switch
+    {
+        CheckNames.Job => prefix.Jobs,
+        CheckNames.Partitions => prefix.Partitions,
+        _ => "",
+    };
 }

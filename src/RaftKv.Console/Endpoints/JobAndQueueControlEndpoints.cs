@@ -8,7 +8,7 @@ using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole.Endpoints;
 
-/// <summary>Changes jobs, queues and items. Each route has the name under which the tool's request appears in the audit trail.</summary>
+/// <summary>Changes jobs, partitions, queues and items. Each route has the name under which the tool's request appears in the audit trail.</summary>
 internal sealed class JobAndQueueControlEndpoints(JobAndQueueAdminHandler adminHandler, ConsoleRequestGuard guard)
 {
     public void Map(RouteGroupBuilder console)
@@ -22,7 +22,7 @@ internal sealed class JobAndQueueControlEndpoints(JobAndQueueAdminHandler adminH
     {
         JobQueueActionRequest actionRequest = await ConsoleRequestGuard.ReadBodyAsync(
             context, ConsoleJsonContext.Default.JobQueueActionRequest).ConfigureAwait(false);
-        string kind = operation.StartsWith(CheckNames.Job, StringComparison.Ordinal) ? CheckNames.Job : CheckNames.Queue;
+        string kind = operation.Split('-')[0] is (CheckNames.Job or CheckNames.Partitions) and var named ? named : CheckNames.Queue;
         string name = await JobAndQueueAccessPolicy.RequireAccessAsync(guard, context, kind, actionRequest.Name).ConfigureAwait(false);
         OperatorRequest request = new(operation) { Name = name, Id = actionRequest.Id, FencingToken = actionRequest.FencingToken };
         WorkChange change = await adminHandler.RunControlCommandAsync(request, context.RequestAborted).ConfigureAwait(false);

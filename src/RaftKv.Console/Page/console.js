@@ -3,12 +3,16 @@ import { keyView, keysView } from "./keys.js";
 import { leasesView } from "./leases.js";
 import { membersView } from "./members.js";
 import { objectsView } from "./objects.js";
+import { partitionsView } from "./partitions.js";
 import { queuesView } from "./queues.js";
 import { read } from "./calls.js";
 import { leaderOf, stateOf } from "./summary.js";
 
 // Each view renders into the main element. It may return update(status) and end() callbacks.
-const views = { members: membersView, keys: keysView, key: keyView, leases: leasesView, objects: objectsView, jobs: jobsView, queues: queuesView };
+const views = {
+    members: membersView, keys: keysView, key: keyView, leases: leasesView, objects: objectsView, jobs: jobsView, partitions: partitionsView,
+    queues: queuesView,
+};
 
 const period = 1000;
 let view = null;

@@ -33,7 +33,8 @@ function describe(finding) {
 function linkOf({ check, subject }) {
     if (subject === undefined)
         return null;
-    return element("a", { href: check === "job" ? "#/jobs" : `#/queues/${encodeURIComponent(subject)}` }, `Show the ${check}`);
+    const href = { job: "#/jobs", partitions: "#/partitions" }[check] ?? `#/queues/${encodeURIComponent(subject)}`;
+    return element("a", { href }, `Show the ${check}`);
 }
 
 export function tiles(status) {

@@ -1,4 +1,4 @@
-// What the pages of jobs and queues share.
+// What the pages of jobs, partitions and queues share.
 import { button, element, refill } from "./dom.js";
 import { carryOut, confirm, write } from "./calls.js";
 

@@ -1,33 +1,7 @@
-using System.Diagnostics.CodeAnalysis;
-using Microsoft.Extensions.Hosting;
 using RaftKv.Hosting.Running;
 
 namespace RaftKv.Hosting.Queues;
 
-/// <summary>Runs a queue's worker while the application runs, and drains it at shutdown.</summary>
-/// <param name="queueName">The queue's name.</param>
-/// <param name="gate">Decides whether the worker starts.</param>
-/// <param name="runWorker">
-/// The worker. After its first token is canceled, it takes no new items. The second token abandons the items in progress.
-/// </param>
-[SuppressMessage("Usage", "CA2213", Justification = "A source without a timer holds nothing, and a host may be stopped after its disposal.")]
+/// <summary>Runs a queue's worker. Its name is the log category of queues.</summary>
 internal sealed class QueueService(string queueName, BackgroundWorkGate gate, Func<CancellationToken, CancellationToken, Task> runWorker)
-    : BackgroundService
-{
-    private readonly CancellationTokenSource _abortSource = new();
-
-    public override async Task StopAsync(CancellationToken cancellationToken)
-    {
-        // This returns when the worker has drained, or when the shutdown timeout has passed.
-        await base.StopAsync(cancellationToken).ConfigureAwait(false);
-        await _abortSource.CancelAsync().ConfigureAwait(false);
-        await ShutdownLeaseReleaseWaiter.WaitAsync(this).ConfigureAwait(false);
-    }
-
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
-    {
-        using CancellationTokenSource stoppingSource = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, gate.StoppingToken);
-        if (gate.AllowsWork($"The handler of the queue {queueName}"))
-            await runWorker(stoppingSource.Token, _abortSource.Token).ConfigureAwait(false);
-    }
-}
+    : DrainingService($"The handler of the queue {queueName}", gate, runWorker);

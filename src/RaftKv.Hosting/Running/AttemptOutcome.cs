@@ -22,10 +22,10 @@ internal readonly record struct AttemptOutcome(Exception? Failure, bool Counts =
     public static AttemptOutcome Failed(Exception failure, Activity? span, bool addsRootCause = true)
     {
         if (!addsRootCause || failure.InnerException is null)
-            return new(failure, Counts: true, Describe(failure, MessageLengthMax));
+            return new(failure, Counts: true, FailureText.Describe(failure, MessageLengthMax));
         string traceText = span is null ? "" : $" Trace ID: {span.TraceId}";
-        string rootCause = Describe(CausesOf(failure).Last(), PartLengthMax);
-        return new(failure, Counts: true, $"{Describe(failure, PartLengthMax)} Root cause: {rootCause}{traceText}");
+        string rootCause = FailureText.Describe(CausesOf(failure).Last(), PartLengthMax);
+        return new(failure, Counts: true, $"{FailureText.Describe(failure, PartLengthMax)} Root cause: {rootCause}{traceText}");
     }
 
     /// <summary>An exception and its inner exceptions, outermost first.</summary>
@@ -34,7 +34,4 @@ internal readonly record struct AttemptOutcome(Exception? Failure, bool Counts =
         for (Exception? cause = failure; cause is not null; cause = cause.InnerException)
             yield return cause;
     }
-
-    private static string Describe(Exception failure, int lengthMax) =>
-        string.Concat($"{failure.GetType().Name}: {failure.Message}".EnumerateRunes().Take(lengthMax));
 }

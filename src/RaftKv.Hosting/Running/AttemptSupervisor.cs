@@ -7,7 +7,7 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Hosting.Running;
 
-/// <summary>Calls a job or a queue handler, commits its completion, and decides the outcome of the attempt. It is thread-safe.</summary>
+/// <summary>Calls a job, a queue handler or a partition's worker, commits its completion, and decides the outcome. It is thread-safe.</summary>
 /// <param name="store">The store.</param>
 /// <param name="probeKey">A key that the work may read and write.</param>
 /// <param name="timeout">How long the code may run, or null.</param>

@@ -9,7 +9,7 @@ using RaftKv.Hosting.Setup;
 
 namespace RaftKv.Hosting.Running;
 
-/// <summary>Decides whether this replica starts jobs, queue handlers and leader services.</summary>
+/// <summary>Decides whether this replica starts jobs, queue handlers, partitions and leader services.</summary>
 /// <param name="IsSuspended">Whether a setting suspends them.</param>
 /// <param name="Logger">The application's log.</param>
 /// <param name="StoppingToken">Canceled when shutdown begins. The host stops its services only later, when the web server has drained.</param>

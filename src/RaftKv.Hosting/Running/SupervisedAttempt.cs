@@ -5,13 +5,13 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Running;
 
-/// <summary>One call of a job or a queue handler, for <see cref="AttemptSupervisor"/>.</summary>
+/// <summary>One call of a job, a queue handler or a partition's worker, for <see cref="AttemptSupervisor"/>.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "A source without a timer holds nothing, and an abandoned call still uses its token.")]
 internal sealed class SupervisedAttempt
 {
     private readonly CancellationTokenSource _cancellation = new();
 
-    /// <summary>The item's ID, or the run's due time.</summary>
+    /// <summary>The item's ID, the run's due time, or the partition's number.</summary>
     public required string WorkId { get; init; }
 
     /// <summary>The claim or the registration that entitles this replica to the work.</summary>

@@ -2,6 +2,7 @@ using System.Text.Json;
 using RaftKv.Coordination;
 using RaftKv.Diagnostics;
 using RaftKv.Hosting.Jobs;
+using RaftKv.Hosting.Partitioning;
 using RaftKv.Operations;
 
 namespace RaftKv.Hosting.Work;
@@ -20,6 +21,10 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     public const string CancelJobOperation = "job-cancel";
     public const string SkipJobOperation = "job-skip";
     public const string RemoveJobOperation = "job-remove";
+    public const string PartitionStatusOperation = "partitions-status";
+    public const string PausePartitionsOperation = "partitions-pause";
+    public const string ResumePartitionsOperation = "partitions-resume";
+    public const string RestartPartitionOperation = "partitions-restart";
     public const string QueueStatusOperation = "queue-status";
     public const string ListQueueItemsOperation = "queue-items";
     public const string PauseQueueOperation = "queue-pause";
@@ -34,12 +39,14 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     private const int PreviewBytesMax = 1024;
 
     private readonly JobAdministrator _jobAdministrator = new(store, clock, prefix.Jobs);
+    private readonly PartitionAdministrator _partitionAdministrator = new(store, prefix.Partitions);
 
     /// <summary>The operations that write.</summary>
     public static IReadOnlyList<string> WriteOperations { get; } =
     [
         PauseJobOperation, ResumeJobOperation, RunJobOperation, CancelJobOperation, SkipJobOperation, RemoveJobOperation, PauseQueueOperation,
         ResumeQueueOperation, RequeueDeadLettersOperation, RetryRunningOperation, RetryItemOperation, DeleteItemOperation,
+        PausePartitionsOperation, ResumePartitionsOperation, RestartPartitionOperation,
     ];
 
     /// <summary>Like <see cref="RunAsync"/>, but returns JSON.</summary>
@@ -52,6 +59,11 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     public async Task<WorkResponse> RunAsync(OperatorRequest request, CancellationToken cancellationToken) => request.Operation switch
     {
         WorkStatusOperation => new() { Findings = await FindStuckWorkAsync(cancellationToken).ConfigureAwait(false) },
+        PartitionStatusOperation when request.Name is not null => new()
+        {
+            Partitions = new([await _partitionAdministrator.ReadAsync(RequireName(request), cancellationToken).ConfigureAwait(false)], false),
+        },
+        PartitionStatusOperation => new() { Partitions = await _partitionAdministrator.ListAsync(cancellationToken).ConfigureAwait(false) },
         JobStatusOperation => new() { Jobs = await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false) },
         QueueStatusOperation when request.Name is not null =>
             new() { Queues = new([await QueueSummary.ReadAsync(store, RequireName(request), cancellationToken).ConfigureAwait(false)], false) },
@@ -60,14 +72,16 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
         _ => new() { Change = await RunControlCommandAsync(request, cancellationToken).ConfigureAwait(false) },
     };
 
-    /// <summary>Finds the stuck work of all jobs and registered queues. Reading a queue needs a quorum.</summary>
+    /// <summary>Finds the stuck work of all jobs, partitions and registered queues. Reading a queue needs a quorum.</summary>
     public async Task<IReadOnlyList<Finding>> FindStuckWorkAsync(CancellationToken cancellationToken)
     {
         JobList jobs = await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false);
         QueueList queues = await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false);
+        PartitionSetList partitions = await _partitionAdministrator.ListAsync(cancellationToken).ConfigureAwait(false);
         // Without the option, a suggested command could change another application's job of the same name.
         string prefixAdvice = prefix == WorkPrefix.Default ? "" : $" With `--endpoints`, add `--work-prefix {prefix.Value}` to each command.";
         return [.. StuckJobAndQueueDetector.GetFindings(jobs).Concat(StuckJobAndQueueDetector.GetFindings(queues))
+            .Concat(StuckJobAndQueueDetector.GetFindings(partitions))
             .Select(finding => finding with { NextStep = finding.NextStep + prefixAdvice })];
     }
 
@@ -116,6 +130,9 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
         CancelJobOperation => ToChangeResultAsync(_jobAdministrator.CancelRunAsync(RequireName(request), request.FencingToken, cancellationToken)),
         SkipJobOperation => ToChangeResultAsync(_jobAdministrator.SkipRunAsync(RequireName(request), cancellationToken)),
         RemoveJobOperation => ToChangeResultAsync(_jobAdministrator.RemoveAsync(RequireName(request), cancellationToken)),
+        PausePartitionsOperation => ToChangeResultAsync(_partitionAdministrator.PauseAsync(RequireName(request), cancellationToken)),
+        ResumePartitionsOperation => ToChangeResultAsync(_partitionAdministrator.ResumeAsync(RequireName(request), cancellationToken)),
+        RestartPartitionOperation => ToChangeResultAsync(_partitionAdministrator.RestartAsync(RequireName(request), request.Id, cancellationToken)),
         PauseQueueOperation or ResumeQueueOperation or RequeueDeadLettersOperation or RetryRunningOperation => ChangeQueueAsync(
             request.Operation, RequireName(request), cancellationToken),
         RetryItemOperation => RetryItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
@@ -203,6 +220,8 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
             ? new WorkChange("The item was deleted.")
             : throw InvalidTargetError($"The queue '{name}' has no item '{id}'. List the items again.");
 
+    private static async Task<WorkChange> ToChangeResultAsync(Task<string> textTask) => new(await textTask.ConfigureAwait(false));
+
     private static async Task<WorkChange> ToChangeResultAsync(Task<JobOperationResult> resultTask)
     {
         JobOperationResult result = await resultTask.ConfigureAwait(false);
@@ -214,7 +233,7 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
         item.Reason, item.Replica, item.Since, item.DueTime, item.IsOverdue);
 
     private static string RequireName(OperatorRequest request) =>
-        string.IsNullOrEmpty(request.Name) ? throw InvalidTargetError("The name of the job or queue is empty.") : request.Name;
+        string.IsNullOrEmpty(request.Name) ? throw InvalidTargetError("The name is empty.") : request.Name;
 
     private static RaftKvException InvalidTargetError(string reason) => new(reason, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidTarget };
 }

@@ -1,10 +1,11 @@
 using RaftKv.Diagnostics;
 using RaftKv.Hosting.Jobs;
+using RaftKv.Hosting.Partitioning;
 using static RaftKv.Diagnostics.FindingFormatter;
 
 namespace RaftKv.Hosting.Work;
 
-/// <summary>Finds stuck jobs and queues. All findings are warnings, because the store keeps serving and no work is lost.</summary>
+/// <summary>Finds stuck jobs, partitions and queues. All findings are warnings, because the store keeps serving and no work is lost.</summary>
 internal static class StuckJobAndQueueDetector
 {
     public const string PauseIgnoredWarning = "A consumer runs RaftKv 0.3 or earlier, and ignores the pause. Upgrade or stop that replica.";
@@ -16,6 +17,27 @@ internal static class StuckJobAndQueueDetector
     public static IEnumerable<Finding> GetFindings(QueueList list) => list.Queues
         .SelectMany(static queue => FindProblems(queue).Select(problem => ToFinding(CheckNames.Queue, queue.Name, problem)))
         .Concat(TruncationWarning(CheckNames.Queue, list.HasMore, list.Queues.Count));
+
+    public static IEnumerable<Finding> GetFindings(PartitionSetList list) => list.Sets
+        .SelectMany(static set => FindProblems(set).Select(problem => ToFinding(CheckNames.Partitions, set.Name, problem)))
+        .Concat(TruncationWarning(CheckNames.Partitions, list.HasMore, list.Sets.Count));
+
+    private static IEnumerable<(string Text, string NextStep)> FindProblems(PartitionSetStatus set)
+    {
+        if (set.IsPaused)
+            yield return ("is paused.", "When it may run again, run `raftkv partitions resume NAME`.");
+        if (set.HasDifferentCounts)
+        {
+            string counts = string.Join(" and ", set.Replicas.Select(static replica => replica.Count).Distinct());
+            yield return ($"has replicas with the counts {counts}. Only those with {set.Count} run partitions.",
+                "A rollout that changes the count ends this. Otherwise find the replicas with `raftkv partitions owners NAME`, and correct them.");
+        }
+        if (set.Failures is [var first, ..])
+        {
+            yield return ($"has {FormatCount(set.Failing, "failing partition")}. Last error of partition {first.Index}: {first.Error}",
+                "Read the errors with `raftkv partitions owners NAME`, and fix the cause. The partitions are retried automatically.");
+        }
+    }
 
     private static IEnumerable<(string Text, string NextStep)> FindProblems(JobStatus job)
     {
@@ -102,14 +124,16 @@ internal static class StuckJobAndQueueDetector
     {
         bool isShellSafe = name is [not '-', ..] && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.' or '/' or ':');
         string nextStep = isShellSafe ? problem.NextStep.Replace("NAME", name, StringComparison.Ordinal) : problem.NextStep;
-        return new Finding(checkName, IsCritical: false, [], $"The {checkName} '{name}' {problem.Text}".ReplaceLineEndings(" "), nextStep)
+        return new Finding(checkName, IsCritical: false, [], $"The {NounOf(checkName)} '{name}' {problem.Text}".ReplaceLineEndings(" "), nextStep)
         {
             Subject = name,
         };
     }
 
+    private static string NounOf(string checkName) => checkName == CheckNames.Partitions ? "partition set" : checkName;
+
     private static Finding[] TruncationWarning(string checkName, bool hasMore, int count) => hasMore
-        ? [new(checkName, IsCritical: false, [], $"Only the first {FormatCount(count, checkName)} were examined.",
+        ? [new(checkName, IsCritical: false, [], $"Only the first {FormatCount(count, NounOf(checkName))} were examined.",
             "Monitor the others with their health checks.")]
         : [];
 }

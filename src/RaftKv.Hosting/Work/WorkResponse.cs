@@ -1,15 +1,18 @@
 using System.Text.Json.Serialization;
 using RaftKv.Diagnostics;
 using RaftKv.Hosting.Jobs;
+using RaftKv.Hosting.Partitioning;
 
 namespace RaftKv.Hosting.Work;
 
-/// <summary>The response to an operator's request about jobs or queues. The operation decides which property is set.</summary>
+/// <summary>The response to an operator's request about jobs, partitions or queues. The operation decides which property is set.</summary>
 internal sealed record WorkResponse
 {
     public IReadOnlyList<Finding>? Findings { get; init; }
 
     public JobList? Jobs { get; init; }
+
+    public PartitionSetList? Partitions { get; init; }
 
     public QueueList? Queues { get; init; }
 

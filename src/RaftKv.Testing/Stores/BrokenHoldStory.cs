@@ -7,12 +7,14 @@ namespace RaftKv.Testing.Stores;
 
 /// <summary>
 /// A member that applies nothing has a hold of each kind. It must keep them while their keys exist, also after a change of leader and after their
-/// leases have lost other keys. No holder may outlive the deletion of its key by more than its time to live.
+/// leases have lost other keys. No holder may outlive the deletion of its key by more than its time to live. Partitions share a lease, and
+/// each must be lost alone.
 /// </summary>
 internal sealed class BrokenHoldStory
 {
     private const long Second = 1_000_000;
     private const long TimeToLiveMicros = 10 * Second;
+    private const int PartitionCount = 12;
 
     private static readonly LockOptions Options = new() { TimeToLive = TimeSpan.FromMicroseconds(TimeToLiveMicros) };
 
@@ -20,6 +22,7 @@ internal sealed class BrokenHoldStory
     private readonly StoreCluster _world;
     private readonly SimulatedNode _holder;
     private readonly Hold[] _holds;
+    private readonly List<PartitionOwnership> _partitions = [];
 
     // The keys of the holds, and of a registration, which has no handle that reports a loss.
     private readonly KeyValue[] _keys;
@@ -44,6 +47,8 @@ internal sealed class BrokenHoldStory
         _world.Await(store.Services.RegisterAsync("service", default(ReadOnlyMemory<byte>), Options));
         _keys = [.. _world.Await(store.RangeAsync(KeyRange.All)).Items.Where(static pair => pair.Lease != 0)];
         Require(_keys.Length == _holds.Length + 1, "Each hold must have one key with a lease.");
+        _ = store.Partitions.RunAsync("partitions", PartitionCount, OwnForeverAsync, Options);
+        _world.RunUntil(() => _partitions.Count == PartitionCount);
         _world.Run(random.Next(3 * (int)Second));
     }
 
@@ -76,6 +81,12 @@ internal sealed class BrokenHoldStory
     {
         if (!condition)
             throw new SimulationException(violation);
+    }
+
+    private Task OwnForeverAsync(PartitionOwnership partition, CancellationToken lost)
+    {
+        _partitions.Add(partition);
+        return new TaskCompletionSource().Task;
     }
 
     private void HangDisk() => _holder.Conditions.DiskHangs = true;
@@ -118,7 +129,8 @@ internal sealed class BrokenHoldStory
         Require(Array.TrueForAll(_keys, HasLease), "The lease of an intact key has ended.");
 
         long deletedAt = Cluster.NowMicros;
-        long revision = 0;
+        PartitionOwnership broken = _partitions[_random.Next(PartitionCount)];
+        long revision = _world.Await(LeaderStore.DeleteAsync(KeyRange.Single(broken.WaitEntry.Key))).Revision;
         foreach (KeyValue key in _keys)
         {
             // A key that loses its lease no longer belongs to the holder either.
@@ -130,10 +142,12 @@ internal sealed class BrokenHoldStory
             ChangeLeader();
         _world.Run(deletedAt + TimeToLiveMicros - Cluster.NowMicros);
         Require(((KeyValueStateMachine)_holder.Machine!).Store.Revision < revision - _keys.Length, "The holder's member does not lag.");
-        foreach (Hold hold in _holds)
+        foreach (Hold hold in _holds.Append(broken))
             Require(hold is { IsHeld: false, Lost.IsCancellationRequested: true }, $"A {hold.GetType().Name} outlives its key by its time to live.");
         _world.Run(TimeToLiveMicros + Second);
         Require(!Array.Exists(_keys, HasLease), "A holder still renews the lease of a key that is gone.");
+        foreach (PartitionOwnership other in _partitions.Where(partition => partition != broken))
+            Require(other.IsHeld, $"Partition {other.Index} is lost with the key of another: {other.WaitEntry.Lease.EndReason?.Text}.");
     }
 
     private bool HasLease(KeyValue key) => _world.Await(LeaderStore.Leases.GetAsync(key.Lease)) is not null;

@@ -26,4 +26,5 @@ internal enum ExercisedFeature
     Builds,
     Peers,
     Floods,
+    Partitions,
 }

@@ -16,6 +16,9 @@ public static class CoordinationExtensions
         /// <summary>Leader election: one instance is the leader, and the others are on standby.</summary>
         public Elections Elections => CoordinationServices.GetOrCreateFor(store).Elections;
 
+        /// <summary>Partitions, which divide long-running work evenly among the instances of an application.</summary>
+        public Partitions Partitions => CoordinationServices.GetOrCreateFor(store).Partitions;
+
         /// <summary>Barriers, at which participants wait until all have arrived.</summary>
         public Barriers Barriers => CoordinationServices.GetOrCreateFor(store).Barriers;
 

@@ -25,6 +25,7 @@ internal sealed class CoordinationServices
         Semaphores = new Semaphores(lockTelemetry, CreateWaitQueue);
         Elections = new Elections(store, timeProvider, restoredLeaseVerifier, CreateWaitQueue);
         Barriers = new Barriers(store, timeProvider, leasePool, waiterLimiter, CreateWaitQueue);
+        Partitions = new Partitions(leasePool);
         Counters = new Counters(store, timeProvider, keyLocks, backoff);
         Probes = new PerSharingScope<StoreProbe>(store, () => new StoreProbe(store, timeProvider));
         Queues = new Queues(store, timeProvider, leasePool, Probes);
@@ -42,6 +43,8 @@ internal sealed class CoordinationServices
     public Elections Elections { get; }
 
     public Barriers Barriers { get; }
+
+    public Partitions Partitions { get; }
 
     public Counters Counters { get; }
 

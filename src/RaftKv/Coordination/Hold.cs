@@ -4,7 +4,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>A lock, semaphore slot, leadership or queue item that is held until it is released or its lease expires.</summary>
+/// <summary>A lock, semaphore slot, leadership, partition or queue item that is held until it is released or its lease expires.</summary>
 /// <remarks>
 /// The lease is renewed automatically. A process that resumes after a long pause may run code before <see cref="Lost"/> is canceled. To protect
 /// writes in that case, use <see cref="TransactAsync"/> for this store, and pass <see cref="FencingToken"/> to other systems.
@@ -58,7 +58,7 @@ public abstract class Hold : IAsyncDisposable
         if (guardedResult.Succeeded)
             return (TransactionResult)guardedResult.Results[0];
         _entry.MarkLost();
-        throw new RaftKvException("The lock, leadership or queue item is no longer held. Nothing was written.", WriteOutcome.NotApplied)
+        throw new RaftKvException("The lock, leadership, partition or queue item is no longer held. Nothing was written.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.LeaseNotFound,
         };

@@ -1,6 +1,6 @@
 namespace RaftKv.Coordination;
 
-/// <summary>Options for holding a lock, a leadership, a queue item or a service registration.</summary>
+/// <summary>Options for holding a lock, a leadership, partitions, a queue item or a service registration.</summary>
 public class HoldOptions
 {
     internal static HoldOptions Default { get; } = new();

@@ -8,7 +8,7 @@ namespace RaftKv.Diagnostics;
 /// <param name="NextStep">What to do, with commands and settings between backticks.</param>
 internal sealed record Finding(string Check, bool IsCritical, IReadOnlyList<string> Members, string Text, string NextStep)
 {
-    /// <summary>The name of the job or queue concerned, the key of the setting, or null.</summary>
+    /// <summary>The name of the job, partition set or queue concerned, the key of the setting, or null.</summary>
     public string? Subject { get; init; }
 
     public string Severity => IsCritical ? "critical" : "warning";
@@ -31,5 +31,6 @@ internal static class CheckNames
     public const string Zone = "zone";
     public const string Job = "job";
     public const string Queue = "queue";
+    public const string Partitions = "partitions";
     public const string Setting = "setting";
 }

@@ -82,7 +82,7 @@ internal sealed record OperatorRequest(string Operation)
 
     /// <summary>Whether the operation is about jobs or queues, and so goes to <see cref="StoreOperations.JobAndQueueHandler"/>.</summary>
     [JsonIgnore]
-    public bool IsAboutWork => Operation?.Split('-')[0] is "work" or "job" or "queue" or "item";
+    public bool IsAboutWork => Operation?.Split('-')[0] is "work" or "job" or "partitions" or "queue" or "item";
 
     /// <summary>The name of a job or a queue.</summary>
     public string? Name { get; init; }
@@ -91,7 +91,7 @@ internal sealed record OperatorRequest(string Operation)
     [JsonIgnore]
     public string? WorkPrefix { get; init; }
 
-    /// <summary>The ID of a queue's item.</summary>
+    /// <summary>The ID of a queue's item, or the number of a partition.</summary>
     public string? Id { get; init; }
 
     /// <summary>The state of the items to list.</summary>

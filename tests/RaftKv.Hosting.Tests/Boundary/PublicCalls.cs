@@ -98,6 +98,8 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("list instances", () => store.Services.ListAsync("service"));
         First("observe instances", store.Services.ObserveAsync("service"));
         Call("unregister", registration.DisposeAsync);
+        using CancellationTokenSource stopping = new();
+        run("run partitions", () => store.Partitions.RunAsync("p", 1, (_, _) => stopping.CancelAsync(), lasting, stopping.Token));
     }
 
     public void OfQueues(IKeyValueStore store)

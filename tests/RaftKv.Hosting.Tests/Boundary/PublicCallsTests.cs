@@ -15,7 +15,7 @@ public sealed class PublicCallsTests
     [
         // The application implements these, and the library calls them.
         .. Of("IBackupTarget", "Delete", "List", "Open", "Write"), .. Of("IConnectionProvider", "Accept", "Dial"),
-        "IPeerSource.FindAsync", "IQueueHandler`1.HandleAsync", "IScheduledJob.RunAsync",
+        "IPartitionWorker.RunAsync", "IPeerSource.FindAsync", "IQueueHandler`1.HandleAsync", "IScheduledJob.RunAsync",
 
         // Only a transport, a node or the host calls these.
         "ITransportReceiver.ReceiveAsync", "LeaderBackgroundService.StopAsync",
