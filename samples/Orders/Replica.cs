@@ -21,6 +21,7 @@ internal static class Replica
             options.LogSegmentBytes = 1024 * 1024;
             options.PeerSource = builder.Configuration[PeersFile.Setting] is { } file ? new PeersFile(file) : null;
         }).AddLiveConfiguration(builder.Configuration).AddQueueMetrics(Shop.Unbilled)
+            .AddPartitions<Tracking>("tracking", count: 8, new PartitionOptions { TimeToLive = TimeSpan.FromSeconds(5) })
             .AddQueueHandler<Order, Shipping>(Shipping.Queue, ShopJson.Default.Order)
             .AddJob<SalesReport>("sales-report", TimeSpan.FromSeconds(10), new JobOptions { Timeout = TimeSpan.FromSeconds(5) });
         builder.Services.AddHealthChecks().AddRaftKv();
@@ -35,6 +36,7 @@ internal static class Replica
         WebApplication app = builder.Build();
         open?.Guard(app);
         app.MapShop();
+        app.MapGet("/notices", Tracking.CountNoticesAsync);
         app.MapHealthChecks("/ready", new HealthCheckOptions { Predicate = static check => check.Tags.Contains("ready") }).ShortCircuit();
         app.MapHealthChecks("/live", new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") }).ShortCircuit();
         // The shop has no logins, so its console is open to everyone on this machine, live settings included. It is served only on loopback.

@@ -46,6 +46,7 @@ public sealed partial class OrdersTests
         await Until.True(
             async () => (books = await ShopProcess.ShowAsync(client, frontEnd))?["invoices"]!.AsArray().Count >= sold,
             "every order has its invoice");
+        await ShopTracking.RequireAsync(client, doors[0], doors.Length, sold);
         Assert.Equal(sold, books!["orders"]!.AsArray().Count);
         Assert.Equal(
             Enumerable.Range(1, sold), books["invoices"]!.AsArray().Select(invoice => (int)invoice!["number"]!).Order());

@@ -55,6 +55,7 @@ internal sealed class ShopCustomers : IAsyncDisposable
         Assert.Empty(_taken.Except(orders));
 
         // Two holders of the lock would have sold one tea twice; two of the job would have left numbers or tokens out of order.
+        await ShopTracking.RequireAsync(_fleet.Client, _fleet.Running[0].Port, _fleet.Running.Length, orders.Length);
         Assert.Equal(10_000 - orders.Length, (int)books["stock"]!.AsArray().Single(static stock => (string?)stock!["item"] == "tea")!["count"]!);
         Assert.Equal(Enumerable.Range(1, orders.Length), invoices.Select(static invoice => (int)invoice["number"]!));
         Assert.Equal(tokens.Order(), tokens);
