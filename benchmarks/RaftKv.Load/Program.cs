@@ -7,7 +7,8 @@ using RaftKv.Load.Overload;
 using RaftKv.Load.Storage;
 
 // What measurements start this program as.
-if (await MemberProcess.RunAsChildAsync(args) || await ReplicaProcess.RunAsChildAsync(args) || await ObjectMemory.RunAsChildAsync(args)
+if (await PartitionReplicas.RunAsChildAsync(args)
+    || await MemberProcess.RunAsChildAsync(args) || await ReplicaProcess.RunAsChildAsync(args) || await ObjectMemory.RunAsChildAsync(args)
     || await StoreProcess.RunAsChildAsync(args) || OpeningBenchmark.RunAsChild(args) || MemoryBenchmark.RunAsChild(args)
     || await WritingMember.RunAsChildAsync(args) || await Application.RunAsChildAsync(args) || await ClusterStarts.RunAsChildAsync(args)
     || await ScaleMember.RunAsChildAsync(args) || await OverloadReplica.RunAsChildAsync(args))
