@@ -27,12 +27,13 @@ internal sealed class LockEndpoint(KeyValueStore store, ConsoleRequestGuard guar
         ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         (byte[] afterName, byte[] searchText) =
             (KeyEndpoints.ReadQueryBytes(context.Request, "after"), KeyEndpoints.ReadQueryBytes(context.Request, "find"));
-        // A job's replicas have keys like those of a lock. The page for jobs shows them.
-        byte[] jobPrefix = Encoding.UTF8.GetBytes(guard.WorkPrefix.Jobs);
+        // A job's replicas and partitions have keys like those of a lock. Their own pages show them.
+        (byte[] jobPrefix, byte[] partitionPrefix) = (KeyRange.ToUtf8(guard.WorkPrefix.Jobs), KeyRange.ToUtf8(guard.WorkPrefix.Partitions));
         // Without the barrier, a member that is cut off would name a former holder.
         await store.ReadBarrierAsync(context.RequestAborted).ConfigureAwait(false);
         List<ScannedWaitQueue> found = store.ScanLocalWaitQueues(
-            afterName, searchText, LocksPerPage + 1, key => !key.Span.StartsWith(jobPrefix) && !hiddenKeys.Contains(key));
+            afterName, searchText, LocksPerPage + 1,
+            key => !key.Span.StartsWith(jobPrefix) && !key.Span.StartsWith(partitionPrefix) && !hiddenKeys.Contains(key));
         List<ScannedWaitQueue> page = [];
         foreach (ScannedWaitQueue waitQueue in found.Take(LocksPerPage))
         {

@@ -172,7 +172,7 @@ internal sealed class PartitionSession
             // A replica that was passed over has no share, and keeps its partitions until it has one again.
             int? share = table.IsStandingBy ? 0 : own?.Share;
             LogChanges(table, share);
-            PartitionRun[] running = [.. _ownedRuns.Values.Where(static run => run.Entry.IsHeld)];
+            PartitionRun[] running = _ownedRuns.Count > share ? [.. _ownedRuns.Values.Where(static run => run.Entry.IsHeld)] : [];
             PartitionRun[] surplus = running.Length > share ? [.. running.OrderBy(static run => run.Entry.CreateRevision).Skip(share.Value)] : [];
             List<PartitionAllotment> unresponsive = _unresponsiveReplicas.Find(table, allotments.Where(allotment => allotment != own));
             return (surplus, [.. PlanWrites(table, own, unresponsive).Take(ConcurrentWritesMax)]);
@@ -185,7 +185,7 @@ internal sealed class PartitionSession
         {
             // The others then take each partition as soon as its method has ended.
             if (table.FindReplica(_lease.Id) is { } replica)
-                yield return () => _writer.DeleteAsync(replica.Registration);
+                yield return Deletion(replica.Registration);
         }
         else if (_registration is not { IsHeld: true } registration)
         {
@@ -202,11 +202,13 @@ internal sealed class PartitionSession
         for (int index = 0; index < _context.Settings.Count; index++)
         {
             if (table.OwnerOf(index) is { } owner && owner.Lease == _lease.Id && !_ownedRuns.ContainsKey(index))
-                yield return () => _writer.DeleteAsync(owner);
+                yield return Deletion(owner);
         }
         foreach (PartitionRun run in _ownedRuns.Values.Where(static run => run.Entry.IsHeld && run.Failure != run.StoredFailure))
             yield return () => _writer.StoreFailureAsync(run);
     }
+
+    private Func<Task> Deletion(KeyValue pair) => () => _writer.DeleteAsync(pair);
 
     private void LogChanges(PartitionTable table, int? share)
     {
