@@ -31,6 +31,24 @@ internal static class CoordinationRows
         Readers("lock-try", "a vain try of a lock with N shared holders", b => b.Store.Locks.TryAcquireAsync("lock", Exclusive).AsTask()),
         new("semaphore", "a turn at a full semaphore with N slots", 30, Both, b => TurnsAsync(b, holders: b.N, waiters: 10, async () =>
             await b.Store.Semaphores.AcquireAsync("slots", b.N, Exclusive, b.Stop))) { Limit = Limit.TimesBytes(5, "lock-turn", 10) },
+        new("partition", "a restart of one of N partitions", 100, Both, async b =>
+        {
+            Channel<PartitionOwnership> started = Channel.CreateUnbounded<PartitionOwnership>();
+            b.Keep(b.Store.Partitions.RunAsync("parts", b.N, RunAsync, Exclusive, b.Stop));
+            PartitionOwnership last = await started.Reader.ReadAsync();
+            await RepeatAsync(b.N - 1, _ => started.Reader.ReadAsync().AsTask());
+            return new(async () =>
+            {
+                await b.Store.DeleteAsync(KeyRange.Single(last.WaitEntry.Key));
+                last = await started.Reader.ReadAsync();
+            });
+
+            Task RunAsync(PartitionOwnership partition, CancellationToken lost)
+            {
+                started.Writer.TryWrite(partition);
+                return Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, lost);
+            }
+        }),
         new("barrier", "a barrier of N participants", 10, Both, b => Ready(() =>
             Task.WhenAll(Enumerable.Range(0, b.N).Select(_ => b.Store.Barriers.SignalAndWaitAsync("barrier", b.N).AsTask())))) { IsLinear = true },
         new("election", "proclaiming and reading the leader of N candidates", 10, Both, async b =>

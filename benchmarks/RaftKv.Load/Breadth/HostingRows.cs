@@ -130,6 +130,13 @@ internal static class HostingRows
         await SettleAsync(TimeSpan.FromMilliseconds(200));
     }
 
+    /// <summary>Starts a set of N idle partitions.</summary>
+    public static async Task StartPartitionsAsync(Bench b)
+    {
+        await b.StartHostAsync((raftKv, _) => raftKv.AddPartitions<Poller>("poller", b.N, new() { TimeToLive = TimeSpan.FromHours(1) }));
+        await SettleAsync(TimeSpan.FromMilliseconds(200));
+    }
+
     private static async Task<T> ServiceAsync<T>(Bench b, Action<RaftKvBuilder, HostApplicationBuilder> configure)
         where T : notnull => (await b.StartHostAsync(configure)).Services.GetRequiredService<T>();
 
@@ -151,6 +158,12 @@ internal static class HostingRows
     {
         public Task HandleAsync(QueueDelivery<Device> delivery, CancellationToken cancellationToken) =>
             handled.Writer.WriteAsync(delivery.Value, cancellationToken).AsTask();
+    }
+
+    internal sealed class Poller : IPartitionWorker
+    {
+        public Task RunAsync(PartitionOwnership partition, CancellationToken cancellationToken) =>
+            Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellationToken);
     }
 
     internal sealed class Job : IScheduledJob

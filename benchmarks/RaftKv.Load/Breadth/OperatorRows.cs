@@ -48,6 +48,7 @@ internal static class OperatorRows
         Tool("doctor", "with N keys", 1000, Fill, "doctor", "--skip-hashes"),
         Tool("queues", "a queue with N scheduled items", 1000, Schedule, "queues", "list", Queue),
         Tool("queue-page", "a page of N scheduled items", 1000, Schedule, "queues", "delayed", Queue),
+        Tool("partitions", "N partitions", 100, HostingRows.StartPartitionsAsync, "partitions", "list") with { IsLinear = true },
         Tool("jobs", "N jobs", 10, HostingRows.StartJobsAsync, "jobs", "list") with { IsLinear = true },
         Tool("object", "an object with N entries", 1000, OpenStockAsync, "objects", "show", "stock") with { IsLinear = true },
         Saved("tool-save", "a snapshot of N keys", (b, file) => b.Tool("snapshot", "save", file)),
@@ -63,6 +64,7 @@ internal static class OperatorRows
         Page("history", "a page of a key's N versions", 300, b => RepeatAsync(b.N, _ => b.Member.PutAsync("key", Value).AsTask()), "history?key=key"),
         Page("leases", "a page of N leases", 300, HoldLocksAsync, "leases"),
         Page("locks", "a page of N locks", 300, HoldLocksAsync, "locks"),
+        Page("partitions", "N partitions", 100, HostingRows.StartPartitionsAsync, "partitions") with { IsLinear = true },
         Page("jobs", "N jobs", 10, HostingRows.StartJobsAsync, "jobs") with { IsLinear = true },
         Page("objects", "the list with an object of N entries", 1000, OpenStockAsync, "objects"),
         Page(
