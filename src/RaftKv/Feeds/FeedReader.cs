@@ -117,12 +117,14 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
     {
         yield return null;
         using CancellationTokenSource stopSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        WatchOptions watchOptions = new() { FromRevision = fromRevision, ReportsProgress = true, RequiresLeader = true };
+        ProgressDemand demand = new();
+        WatchOptions watchOptions = new() { FromRevision = fromRevision, ReportsProgress = true, ProgressDemand = demand, RequiresLeader = true };
         IAsyncEnumerator<WatchBatch> batches = store.WatchAsync(keys, watchOptions, stopSource.Token).GetAsyncEnumerator(stopSource.Token);
         Task<bool>? nextBatch = null;
         try
         {
-            for (Task tick = InPlaceTask.Delay(options.ProgressInterval, _clock); ;)
+            bool hasDemanded = false;
+            for (Task tick = InPlaceTask.Delay(options.ProgressInterval / 2, _clock); ;)
             {
                 nextBatch ??= batches.MoveNextAsync().AsTaskInPlace();
                 await InPlaceTask.WhenAny(nextBatch, tick).ConfigureAwait(false);
@@ -133,11 +135,18 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
                     nextBatch = null;
                     yield return batches.Current;
                 }
-                if (tick.IsCompleted)
+                if (!tick.IsCompleted)
+                    continue;
+                tick = InPlaceTask.Delay(options.ProgressInterval / 2, _clock);
+                hasDemanded = !hasDemanded;
+                if (!hasDemanded)
                 {
-                    tick = InPlaceTask.Delay(options.ProgressInterval, _clock);
                     yield return null;
+                    continue;
                 }
+                // Ask for one progress report halfway through the interval, so that writes to other keys do not each wake every feed.
+                demand.AddWaiter();
+                demand.RemoveWaiter();
             }
         }
         finally
