@@ -23,6 +23,7 @@ internal static class Replica
         }).AddLiveConfiguration(builder.Configuration).AddQueueMetrics(Shop.Unbilled)
             .AddPartitions<Tracking>("tracking", count: 8, new PartitionOptions { TimeToLive = TimeSpan.FromSeconds(5) })
             .AddQueueHandler<Order, Shipping>(Shipping.Queue, ShopJson.Default.Order)
+            .AddQueueHandler<Stock, CatalogExport>(CatalogExport.Outbox, ShopJson.Default.Stock, new() { TimeToLive = TimeSpan.FromSeconds(2) })
             .AddJob<SalesReport>("sales-report", TimeSpan.FromSeconds(10), new JobOptions { Timeout = TimeSpan.FromSeconds(5) });
         builder.Services.AddHealthChecks().AddRaftKv();
         builder.Services.AddHostedService<BackOffice>();

@@ -45,6 +45,8 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
             Transaction.Always(
                 Operation.Put(ShelfOf(request.Item), left.ToString(CultureInfo.InvariantCulture)),
                 Operation.Put(Orders + order.Id, order, ShopJson.Default.Order),
+                await store.Queues.PrepareEnqueueAsync(
+                    CatalogExport.Outbox, new Stock(order.Item, left), ShopJson.Default.Stock, group: order.Item, cancellationToken),
                 await store.Queues.PrepareEnqueueAsync(Unbilled, order, ShopJson.Default.Order, cancellationToken: cancellationToken)),
             cancellationToken);
         return order;
@@ -60,18 +62,21 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
                 if (await transaction.GetPairAsync(ShelfOf(item)) is not { } stock || ETagOf(stock.ModRevision) != etag)
                     return false;
                 transaction.Put(ShelfOf(item), count.ToString(CultureInfo.InvariantCulture));
+                await store.Queues.EnqueueAsync(
+                    transaction, CatalogExport.Outbox, new Stock(item, count), ShopJson.Default.Stock, group: item, cancellationToken);
                 return true;
             },
             cancellationToken);
         return matches ? ETagOf(revision) : null;
     }
 
-    /// <summary>Reads the stock, the orders and the invoices.</summary>
+    /// <summary>Reads the stock, the orders, the invoices and the catalog.</summary>
     public async Task<ShopView> ShowAsync(CancellationToken cancellationToken)
     {
         TransactionResult found = await store.TransactAsync(
             Transaction.Always(
-                Operation.Range(KeyRange.Prefix(Shelf)), Operation.Range(KeyRange.Prefix(Orders)), Operation.Range(KeyRange.Prefix(Invoices))),
+                Operation.Range(KeyRange.Prefix(Shelf)), Operation.Range(KeyRange.Prefix(Orders)), Operation.Range(KeyRange.Prefix(Invoices)),
+                Operation.Range(KeyRange.Prefix(CatalogExport.Listings))),
             cancellationToken);
         IReadOnlyList<KeyValue> Items(int at) => ((RangeResult)found.Results[at]).Items;
         return new ShopView(
@@ -79,7 +84,8 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
             settings.CurrentValue.Discount,
             [.. Items(0).Select(static pair => new Stock(pair.KeyText[Shelf.Length..], int.Parse(pair.ValueText, CultureInfo.InvariantCulture)))],
             [.. Items(1).Select(static pair => pair.ValueAs(ShopJson.Default.Order)!)],
-            [.. Items(2).Select(static pair => pair.ValueAs(ShopJson.Default.Invoice)!)]);
+            [.. Items(2).Select(static pair => pair.ValueAs(ShopJson.Default.Invoice)!)],
+            [.. Items(3).Select(static pair => pair.ValueAs(ShopJson.Default.Listing)!)]);
     }
 
     private ValueTask<LockHandle> LockShelfAsync(string item, CancellationToken cancellationToken) =>

@@ -16,15 +16,26 @@ internal sealed record Order(string Id, string Item, int Quantity);
 internal sealed record Invoice(long Number, string Order, long Cents, long FencingToken);
 
 /// <summary>What the page shows.</summary>
-internal sealed record ShopView(string Title, int Discount, IReadOnlyList<Stock> Stock, IReadOnlyList<Order> Orders, IReadOnlyList<Invoice> Invoices);
+internal sealed record ShopView(
+    string Title, int Discount, IReadOnlyList<Stock> Stock, IReadOnlyList<Order> Orders, IReadOnlyList<Invoice> Invoices,
+    IReadOnlyList<Listing> Catalog);
 
 /// <summary>The number of units of an item in stock.</summary>
 internal sealed record Stock(string Item, int Count);
+
+/// <summary>What the catalog knows about an item.</summary>
+/// <param name="Item">The item.</param>
+/// <param name="Count">Its stock.</param>
+/// <param name="Changes">How many changes the catalog has accepted.</param>
+/// <param name="SequenceNumber">The number of the last one.</param>
+internal sealed record Listing(string Item, int Count, int Changes, long SequenceNumber);
 
 /// <summary>The JSON serialization for the store and for browsers.</summary>
 [JsonSourceGenerationOptions(System.Text.Json.JsonSerializerDefaults.Web)]
 [JsonSerializable(typeof(OrderRequest))]
 [JsonSerializable(typeof(Order))]
+[JsonSerializable(typeof(Stock))]
 [JsonSerializable(typeof(Invoice))]
+[JsonSerializable(typeof(Listing))]
 [JsonSerializable(typeof(ShopView))]
 internal sealed partial class ShopJson : JsonSerializerContext;

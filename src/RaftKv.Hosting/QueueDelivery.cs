@@ -11,11 +11,17 @@ public sealed class QueueDelivery<T>
     /// <param name="value">The item.</param>
     public QueueDelivery(T value) => Value = value;
 
-    internal QueueDelivery(QueueItem item, T value) => (Value, Id, Attempt, PreviousReason, IsLastAttempt, FencingToken) =
-        (value, item.Id, item.Attempt, item.PreviousReason, item.IsLastAttempt, item.FencingToken);
+    internal QueueDelivery(QueueItem item, T value) => (Value, Id, Attempt, PreviousReason, IsLastAttempt, FencingToken, Group, SequenceNumber) =
+        (value, item.Id, item.Attempt, item.PreviousReason, item.IsLastAttempt, item.FencingToken, item.Group, item.SequenceNumber);
 
     /// <inheritdoc cref="QueueItem.Id"/>
     public string Id { get; init; } = "";
+
+    /// <inheritdoc cref="QueueItem.Group"/>
+    public string? Group { get; init; }
+
+    /// <inheritdoc cref="QueueItem.SequenceNumber"/>
+    public long SequenceNumber { get; init; }
 
     /// <summary>The value that was enqueued.</summary>
     public T Value { get; }

@@ -13,6 +13,9 @@ public sealed class QueueHandlerOptions
     /// <inheritdoc cref="TakeOptions.AttemptsMax"/>
     public int? AttemptsMax { get; init; }
 
+    /// <inheritdoc cref="TakeOptions.ContinuesGroupAfterDeadLetter"/>
+    public bool ContinuesGroupAfterDeadLetter { get; init; }
+
     /// <summary>The delay after an item's first failed attempt. It doubles with each further attempt, up to <see cref="RetryDelayMax"/>.</summary>
     /// <value>Default 1 s. Zero retries without a delay.</value>
     public TimeSpan RetryDelay { get; init; } = TimeSpan.FromSeconds(1);
@@ -29,8 +32,13 @@ public sealed class QueueHandlerOptions
     /// <value>Default null, for no limit; otherwise 1 ms to 30 days. Without a limit, an attempt is reported as overdue after 15 minutes.</value>
     public TimeSpan? Timeout { get; init; }
 
-    internal TakeOptions ToTakeOptions() =>
-        new() { AttemptsMax = AttemptsMax, TimeToLive = TimeToLive, WaitTimeout = System.Threading.Timeout.InfiniteTimeSpan };
+    internal TakeOptions ToTakeOptions() => new()
+    {
+        AttemptsMax = AttemptsMax,
+        ContinuesGroupAfterDeadLetter = ContinuesGroupAfterDeadLetter,
+        TimeToLive = TimeToLive,
+        WaitTimeout = System.Threading.Timeout.InfiniteTimeSpan,
+    };
 
     internal TimeSpan DelayAfterFailure(int attempt) => Backoff.DelayAfterFailures(RetryDelay, RetryDelayMax, attempt);
 

@@ -381,6 +381,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default) =>
         transaction is null or { IsReadOnly: true }
             ? ReadAsync(transaction!, serializable: false, cancellationToken)
+            : transaction.MayNeedPacking ? PackingTransactionSender.SendAsync(this, transaction, cancellationToken)
             : transaction.OptionalPutDepth > 0 ? OptionalPutSender.SendAsync(this, transaction, cancellationToken)
             : ProposeTransactionAsync(Operation.Nested(transaction), cancellationToken);
 

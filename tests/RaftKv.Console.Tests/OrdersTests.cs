@@ -52,6 +52,7 @@ public sealed partial class OrdersTests
             Enumerable.Range(1, sold), books["invoices"]!.AsArray().Select(invoice => (int)invoice!["number"]!).Order());
         Assert.Equal(10_000 - sold, (int)books["stock"]!.AsArray().Single(stock => (string?)stock!["item"] == "tea")!["count"]!);
         await RequireShippedAndReportedAsync(ports[7], sold);
+        await ShopCustomers.RequireCatalogAsync(client, frontEnd, sold);
     }
 
     [Fact]

@@ -43,6 +43,21 @@ public sealed class QueueTests
     }
 
     [Fact]
+    public async Task A_queue_shows_its_blocked_groups()
+    {
+        await using ConsoleHost host = await ConsoleHost.StartAsync();
+        string id = await host.Store.Queues.ScheduleAsync("changes", "first"u8.ToArray(), group: "device 7");
+        await host.Store.Queues.EnqueueAsync("changes", "second"u8.ToArray(), group: "device 7");
+        await (await host.Store.Queues.TakeAsync("changes"))!.AbandonAsync(TimeSpan.FromHours(1), "No route.");
+
+        JsonNode queue = await host.GetAsync("api/queue?name=changes");
+
+        JsonNode blocked = Assert.Single(queue["blockedGroups"]!.AsArray())!;
+        Assert.Equal(("device 7", id, "No route."), ((string?)blocked["group"], (string?)blocked["itemId"], (string?)blocked["reason"]));
+        Assert.Equal((2, 1), ((int)queue["depth"]!, (int)queue["delayed"]!));
+    }
+
+    [Fact]
     public async Task A_read_only_console_changes_no_dead_letter()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();

@@ -59,6 +59,17 @@ internal sealed class ShopCustomers : IAsyncDisposable
         Assert.Equal(10_000 - orders.Length, (int)books["stock"]!.AsArray().Single(static stock => (string?)stock!["item"] == "tea")!["count"]!);
         Assert.Equal(Enumerable.Range(1, orders.Length), invoices.Select(static invoice => (int)invoice["number"]!));
         Assert.Equal(tokens.Order(), tokens);
+        await RequireCatalogAsync(_fleet.Client, _fleet.Running[0].Port, orders.Length);
+    }
+
+    /// <summary>The catalog rejects a change that arrives after a later one. So it counts all of them only if the outbox keeps the order.</summary>
+    public static async Task RequireCatalogAsync(HttpClient client, int port, int sold)
+    {
+        JsonNode? tea = null;
+        await Until.True(
+            async () => (int?)(tea = (await ShopProcess.ShowAsync(client, port))?["catalog"]!.AsArray().SingleOrDefault())?["count"] == 10_000 - sold,
+            "the catalog has the last change");
+        Assert.Equal(sold, (int)tea!["changes"]!);
     }
 
     public async ValueTask DisposeAsync()

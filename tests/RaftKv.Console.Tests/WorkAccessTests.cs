@@ -2,7 +2,6 @@ using System.Net;
 using System.Text.Json.Nodes;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using RaftKv.Coordination;
 using RaftKv.Hosting;
 
 namespace RaftKv.WebConsole.Tests;
@@ -67,21 +66,5 @@ public sealed class WorkAccessTests
             Assert.Equal(HttpStatusCode.Forbidden, (await host.PostAsync($"api/{change}", new { name = "secret" })).Status);
         HttpRequestException refused = await Assert.ThrowsAsync<HttpRequestException>(() => host.GetAsync("api/queue/items?name=secret&state=dead"));
         Assert.Equal(HttpStatusCode.Forbidden, refused.StatusCode);
-    }
-
-    [Fact]
-    public async Task An_idle_consumer_of_an_older_release_is_no_lock_and_a_pause_warns_about_it()
-    {
-        await using ConsoleHost host = await ConsoleHost.StartAsync(
-            static console => console.AllowsWrites = true, add: static store => store.AddQueueMetrics("mails"));
-        await Until.True(async () => await host.Store.GetAsync("raftkv/queues/mails") is not null, "the queue is registered");
-        LockOptions lasting = new() { TimeToLive = TimeSpan.FromHours(1) };
-        await using LockHandle consumer = await host.Store.Locks.AcquireAsync("mails/takers", lasting);
-        await using LockHandle real = await host.Store.Locks.AcquireAsync("survey/takers", lasting);
-
-        JsonNode paused = (await host.PostAsync("api/queue-pause", new { name = "mails" })).Response;
-
-        Assert.Contains("ignores the pause", (string?)paused["notice"], StringComparison.Ordinal);
-        Assert.Equal("survey/takers", (string?)Assert.Single((await host.GetAsync("api/locks"))["locks"]!.AsArray())!["name"]!["text"]);
     }
 }

@@ -2,8 +2,11 @@ using System.Collections;
 using System.Net;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using RaftKv.Cli;
 using RaftKv.Coordination;
+using RaftKv.Hosting.Tests.Queues;
 using RaftKv.Hosting.Work;
 using RaftKv.Samples.Cluster.Processes;
 
@@ -58,6 +61,32 @@ public sealed class WorkToolTests
         Assert.DoesNotMatch("receipt|-status", string.Join('\n', trail));
     }
 
+    [Fact]
+    public async Task The_tool_and_the_health_check_show_a_blocked_group_until_its_item_is_deleted()
+    {
+        using TemporaryFolder folder = new();
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        await using TestHost host = TestHost.Build(folder, [], builder =>
+            new RaftKvBuilder(builder.Services.AddSingleton<IKeyValueStore>(store))
+                .AddQueueHandler<int, StalledQueueTests.Handler>("changes", QueueReplicas.TypeOf<int>(), new() { AttemptsMax = 1 })
+                .Services.AddSingleton(new StalledQueueTests.Handler(static () => throw new IOException("No route."))).AddHealthChecks());
+        string id = await store.Queues.ScheduleAsync("changes", 1, QueueReplicas.TypeOf<int>(), group: "\u001b[2J\nforged");
+        await host.Host.StartAsync();
+        await using EtcdPort port = await EtcdPort.OpenAsync(store, host.Log);
+        _cluster = [$"--endpoints={port.Url}"];
+
+        await Until.True(
+            async () => (await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries.Single().Value
+                is { Status: HealthStatus.Degraded, Description: { } text } && text.Contains($"dead letter {id}", StringComparison.Ordinal),
+            "the health check names the item");
+        Assert.Matches($"forged.*{id}.*dead.*No route", await RunAsync("queues blocked changes"));
+        Assert.Equal(id, (string?)(await JsonAsync("queues blocked changes"))["groups"]![0]!["item"]);
+        Assert.Contains(await StuckAsync(), finding => finding!.ToJsonString().Contains("raftkv queues blocked changes", StringComparison.Ordinal));
+        await RunAsync($"queues delete changes {id} --yes");
+
+        Assert.Equal("No group is blocked.\n", await RunAsync("queues blocked changes"));
+    }
+
     private async Task InspectAsync()
     {
         await Until.True(async () => (await StuckAsync()).Length == 10, "the doctor finds all stuck work");
@@ -67,7 +96,7 @@ public sealed class WorkToolTests
         const string Jobs =
             "cleanup +overdue.*\nexchange-rates +failing.*x1b.*\ninvoices +hung.*[34] hours.*\nold-report +unregistered.*\nreminders +paused";
         await Until.True(async () => Regex.IsMatch(await RunAsync("jobs list"), Jobs), "the list shows the state of each job");
-        Assert.Matches("exports +unconsumed.*\nmails +active.* 22\npayments +paused", await RunAsync("queues list"));
+        Assert.Matches("exports +unconsumed.*\nmails +active.* 22 +0\npayments +paused", await RunAsync("queues list"));
         Assert.Equal(1, (int)(await JsonAsync("queues list mails"))["queues"]![0]!["hung"]!);
         Assert.True((bool)(await JsonAsync("jobs list"))["jobs"]![2]!["isHung"]!);
         string page = await RunAsync("queues dead mails --limit 20");

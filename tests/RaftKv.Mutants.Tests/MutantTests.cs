@@ -24,6 +24,7 @@ public sealed class MutantTests
     // The first prefix that matches a mutant's name applies.
     private static readonly (string Prefix, string? Workload, bool NeedsLong)[] Workloads =
     [
+        ("QueueGroup", "queue-groups", false),
         ("Job", "jobs", true), ("Expiry", "expiry", true), ("Queue", "queues", false), ("CoordinationMisses", "ranges", false),
         ("CoordinationReadsDropped", "ranges", false), ("Coordination", "locks", false), ("Barrier", "barriers", false),
         ("Feed", "feeds", false),

@@ -4,6 +4,7 @@ using System.Text;
 using RaftKv.Coordination;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Support;
+using RaftKv.Transactions;
 using static RaftKv.Released.Tests.QueueReplica;
 
 namespace RaftKv.Released.Tests;
@@ -67,6 +68,27 @@ public sealed class MixedQueueTests
             for (; await store.Queues.TakeAsync(Name, noWait) is { } item; await item.CompleteAsync())
                 completed.Add(item.ValueText);
         }
+    });
+
+    [Fact, External]
+    public Task A_consumer_of_the_last_release_leaves_groups_alone_and_drains_the_other_items() => RunAsync(async (store, old) =>
+    {
+        Operation late = await store.Queues.PrepareEnqueueAsync(Name, "late"u8.ToArray());
+        await store.Queues.EnqueueAsync(Name, "first"u8.ToArray(), "group");
+        await store.Queues.EnqueueAsync(Name, "second"u8.ToArray(), "group");
+        // The second item gets an index, which the old consumer must delete with it.
+        await store.TransactAsync(Transaction.Always(await store.Queues.PrepareEnqueueAsync(Name, "early"u8.ToArray()), late));
+
+        await CompleteAsync(old, "late");
+        await CompleteAsync(old, "early");
+        foreach (string expected in (string[])["first", "second"])
+        {
+            Assert.Null(await old("take"));
+            QueueItem item = (await store.Queues.TakeAsync(Name, Twice))!;
+            Assert.Equal((expected, null), (item.ValueText, await old("take")));
+            await item.CompleteAsync();
+        }
+        Assert.Equal(0, await store.CountAsync(KeyRange.Prefix($"{Name}/")));
     });
 
     private static async Task RunAsync(Func<KeyValueStore, Func<string, Task<string?>>, Task> test)

@@ -54,6 +54,7 @@ public static class StoreSimulation
         new("elections", ElectionWorkload.Draw, static (app, _) => new ElectionWorkload(app)),
         new("drains", DrainWorkload.Draw, static (app, _) => new DrainWorkload(app)),
         new("partitions", PartitionWorkload.Draw, static (app, _) => new PartitionWorkload(app)),
+        new("queue-groups", QueueGroupWorkload.Draw, static (app, _) => new QueueGroupWorkload(app)),
     ];
 
     private static readonly WorkloadKind PatternKind =

@@ -63,6 +63,10 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
             case ["enqueue", var queue]:
                 await Data.EnqueueAsync(queue);
                 return [];
+            case ["fill", Deliveries.GroupedQueue, var count]:
+                // PostgreSQL's paused handlers lock their groups, so a second producer would wait for them.
+                await (process == 0 ? Data.FillGroupsAsync(Number(count)) : Task.CompletedTask);
+                return [];
             case ["fill", var queue, var count]:
                 await Data.FillAsync(queue, Deployment.ShareOf(Number(count), process));
                 return [];

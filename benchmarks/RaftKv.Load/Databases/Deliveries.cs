@@ -5,6 +5,11 @@ namespace RaftKv.Load.Databases;
 /// <summary>The work of all queue handlers in a process: it records the deliveries. While it is paused, a backlog can build up.</summary>
 internal sealed class Deliveries
 {
+    /// <summary>The queue whose items have groups.</summary>
+    public const string GroupedQueue = "groups64";
+
+    public const int Groups = 1000;
+
     private const int LatenciesMax = 10_000;
 
     private readonly Lock _lock = new();
@@ -17,7 +22,10 @@ internal sealed class Deliveries
 
     /// <summary>The queues of one of three processes, each with its share of the handlers.</summary>
     public static (string Name, int Handlers)[] QueuesOf(int process) =>
-        [("drain64", Deployment.ShareOf(64, process)), ("drain8", Deployment.ShareOf(8, process)), ($"drain1-{process}", 1)];
+    [
+        ("drain64", Deployment.ShareOf(64, process)), ("drain8", Deployment.ShareOf(8, process)), ($"drain1-{process}", 1),
+        (GroupedQueue, Deployment.ShareOf(64, process)),
+    ];
 
     public async Task HandleAsync(WorkItem item)
     {

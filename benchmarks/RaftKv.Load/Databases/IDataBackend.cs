@@ -11,6 +11,9 @@ internal interface IDataBackend : ILockBackend
     /// <summary>Enqueues a backlog in the fastest way.</summary>
     Task FillAsync(string queue, int count);
 
+    /// <summary>Enqueues a backlog whose items take turns among the groups of <see cref="Deliveries.GroupedQueue"/>.</summary>
+    Task FillGroupsAsync(int count);
+
     /// <summary>Reads a number, increments it in the application, and writes it.</summary>
     Task UpdateAsync();
 

@@ -9,6 +9,9 @@ internal sealed class PostgresBackend(NpgsqlDataSource source, Deliveries delive
 {
     public const string Schema = """
         CREATE TABLE items (queue text, id bigserial, value text NOT NULL, PRIMARY KEY (queue, id));
+        CREATE TABLE grouped_items (name int, id bigserial, value text NOT NULL, PRIMARY KEY (name, id));
+        CREATE TABLE item_groups (name int PRIMARY KEY, head bigint);
+        CREATE INDEX ON item_groups (head);
         CREATE TABLE numbers (name text PRIMARY KEY, value bigint NOT NULL);
         INSERT INTO numbers VALUES ('updated', 0), ('counter', 0);
         -- The queue is often empty when it is analyzed, and a plan for an empty table would scan the whole backlog for each item.
@@ -21,6 +24,23 @@ internal sealed class PostgresBackend(NpgsqlDataSource source, Deliveries delive
 
     private const string Take =
         "DELETE FROM items WHERE ctid = (SELECT ctid FROM items WHERE queue = $1 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING value";
+
+    private const string InsertIntoGroups = """
+        WITH added AS (INSERT INTO grouped_items (name, value) SELECT n % $2, $3 FROM generate_series(1, $4) n RETURNING name, id),
+        opened AS (
+            INSERT INTO item_groups SELECT name, min(id) FROM added GROUP BY name
+            ON CONFLICT (name) DO UPDATE SET head = coalesce(item_groups.head, excluded.head))
+        SELECT pg_notify('backlog', $1)
+        """;
+
+    // A handler locks the row of the free group with the oldest item, and moves its head. So no statement scans the items of busy groups.
+    private const string TakeFromGroup = """
+        WITH free AS (SELECT name, head FROM item_groups WHERE head IS NOT NULL ORDER BY head LIMIT 1 FOR UPDATE SKIP LOCKED),
+        moved AS (
+            UPDATE item_groups SET head = (SELECT min(id) FROM grouped_items WHERE name = (SELECT name FROM free) AND id > (SELECT head FROM free))
+            WHERE name = (SELECT name FROM free))
+        DELETE FROM grouped_items WHERE name = (SELECT name FROM free) AND id = (SELECT head FROM free) RETURNING value
+        """;
 
     public bool IsLeader => false;
 
@@ -55,6 +75,12 @@ internal sealed class PostgresBackend(NpgsqlDataSource source, Deliveries delive
     {
         await RunAsync("VACUUM (TRUNCATE false) items");
         await RunAsync(Insert, queue, NewItem(), count, "backlog");
+    }
+
+    public async Task FillGroupsAsync(int count)
+    {
+        await RunAsync("VACUUM (TRUNCATE false) grouped_items, item_groups");
+        await RunAsync(InsertIntoGroups, Deliveries.GroupedQueue, Deliveries.Groups, NewItem(), count);
     }
 
     public async Task UpdateAsync()
@@ -105,7 +131,8 @@ internal sealed class PostgresBackend(NpgsqlDataSource source, Deliveries delive
             while (true)
             {
                 await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync();
-                if (await RunAsync(connection, Take, queue) is not string value)
+                Task<object?> taking = queue == Deliveries.GroupedQueue ? RunAsync(connection, TakeFromGroup) : RunAsync(connection, Take, queue);
+                if (await taking is not string value)
                     break;
                 await deliveries.HandleAsync(JsonSerializer.Deserialize(value, WorkJson.Default.WorkItem)!);
                 await transaction.CommitAsync();

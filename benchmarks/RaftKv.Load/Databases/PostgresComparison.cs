@@ -9,6 +9,7 @@ internal sealed class PostgresComparison : IMeasurement
     private static readonly Row[] Rows =
     [
         new("drain64", static run => run.DrainAsync(handlers: 64, Target.RatioAtLeast(1.3))),
+        new("groups64", static run => run.DrainGroupsAsync()),
         new("drain8", static run => run.DrainAsync(handlers: 8, target: null)),
         new("drain1", static run => run.DrainAsync(handlers: 1, Target.RatioAtLeast(0.8))),
         new("idle", static run => run.WakeAsync()),

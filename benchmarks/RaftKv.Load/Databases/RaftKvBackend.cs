@@ -67,6 +67,11 @@ internal sealed class RaftKvBackend(KeyValueStore store, IDistributedCache cache
     public Task FillAsync(string queue, int count) =>
         Parallel.ForAsync(0, count, new ParallelOptions { MaxDegreeOfParallelism = Producers }, (_, _) => new ValueTask(EnqueueAsync(queue)));
 
+    public Task FillGroupsAsync(int count) => Parallel.ForAsync(
+        0, count, new ParallelOptions { MaxDegreeOfParallelism = Producers },
+        (number, token) =>
+            store.Queues.EnqueueAsync(Deliveries.GroupedQueue, WorkItem.Create(), WorkJson.Default.WorkItem, $"{number % Deliveries.Groups}", token));
+
     public Task UpdateAsync() => store.UpdateAsync("updated", WorkJson.Default.Int64, static old => old + 1).AsTask();
 
     public Task AddAsync() => store.Counters.AddAsync("counter").AsTask();

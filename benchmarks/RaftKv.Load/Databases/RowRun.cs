@@ -30,6 +30,18 @@ internal sealed class RowRun(Deployment deployment, Readings readings, int secon
         }
     }
 
+    public async Task DrainGroupsAsync()
+    {
+        const int BacklogMin = 3 * Deliveries.Groups;
+        double estimate = (await DrainAsync(Deliveries.GroupedQueue, BacklogMin, isProfiled: false)).Rate;
+        int count = (int)Math.Clamp(estimate * seconds, BacklogMin, BacklogMax);
+        double rate = (await DrainAsync(Deliveries.GroupedQueue, count, isProfiled: true)).Rate;
+        string what = $"drain with 64 handlers and {Deliveries.Groups:N0} groups";
+        Add(what, rate, "items/s", Target.RatioAtLeast(2));
+        if (readings.Name == Deployment.Embedded)
+            Add($"{what}, to one without groups", rate / (await DrainAsync("drain64", count, isProfiled: false)).Rate, "x", Target.AtLeast(0.7));
+    }
+
     public async Task WakeAsync()
     {
         using CpuProfile? profile = StartProfile();

@@ -16,7 +16,8 @@ internal static class QueueCommands
     private const int ValuePreviewBytes = 48;
 
     private static readonly string[] QueueColumns =
-        ["name", "status", "consumers", "ready", "oldest", "running", "hung", "delayed", "failing", "dead"];
+        ["name", "status", "consumers", "ready", "oldest", "running", "hung", "delayed", "failing", "dead", "blocked"];
+    private static readonly string[] BlockedGroupColumns = ["group", "item", "state", "attempts", "reason"];
     private static readonly string[] ItemColumns = ["id", "attempts", "since", "due", "replica", "hung", "value", "reason"];
 
     private static readonly JobOrQueueControlCommand[] ControlCommands =
@@ -39,6 +40,7 @@ internal static class QueueCommands
             CreateListItemsCommand(output, createOptions(), "running", "list the items that are being handled"),
             CreateListItemsCommand(output, createOptions(), "delayed", "list the items that wait for a retry or for their due time"),
             CreateListItemsCommand(output, createOptions(), "dead", "list the dead letters"),
+            CreateListBlockedGroupsCommand(output, createOptions()),
         };
         foreach (JobOrQueueControlCommand controlCommand in ControlCommands)
             command.Add(controlCommand.Create(output, createOptions()));
@@ -66,6 +68,30 @@ internal static class QueueCommands
             output.WriteTable([.. list.Queues.Select(ToTableRow)], QueueColumns);
             if (list.HasMore)
                 output.WriteEscapedLine("More queues are not listed.");
+        });
+    }
+
+    private static Command CreateListBlockedGroupsCommand(CommandOutputWriter output, ClusterConnectionOptions options)
+    {
+        Argument<string> nameArgument = new("name") { Description = "the queue's name" };
+        return options.AddOptionsAndAction(
+            new Command("blocked", "list the groups that a failed item holds back") { nameArgument, WorkPrefixOption.Create() },
+            async (cluster, parsed, format, cancellationToken) =>
+        {
+            OperatorRequest request = new(JobAndQueueAdminHandler.QueueStatusOperation)
+            {
+                Name = parsed.GetValue(nameArgument), WorkPrefix = WorkPrefixOption.ValueIn(parsed),
+            };
+            QueueSummary queue = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Queues!.Queues[0];
+            if (format == "json" || queue.BlockedGroupCount == 0)
+            {
+                JsonArray groups = new([.. queue.BlockedGroups.Select(ToTableRow)]);
+                output.WriteJsonOrLines(format, new JsonObject { ["count"] = queue.BlockedGroupCount, ["groups"] = groups }, "No group is blocked.");
+                return;
+            }
+            output.WriteTable([.. queue.BlockedGroups.Select(ToTableRow)], BlockedGroupColumns);
+            if (queue.BlockedGroupCount > queue.BlockedGroups.Count)
+                output.WriteEscapedLine($"{queue.BlockedGroupCount} groups are blocked. `queues delayed` and `queues dead` list all their items.");
         });
     }
 
@@ -110,6 +136,16 @@ internal static class QueueCommands
         ["delayed"] = queue.Delayed,
         ["failing"] = queue.Failing,
         ["dead"] = queue.DeadLetters,
+        ["blocked"] = queue.BlockedGroupCount,
+    };
+
+    private static JsonObject ToTableRow(BlockedGroupSummary group) => new()
+    {
+        ["group"] = group.Group,
+        ["item"] = group.ItemId,
+        ["state"] = group.IsDeadLetter ? "dead" : "retried",
+        ["attempts"] = group.Attempts,
+        ["reason"] = group.Reason,
     };
 
     private static JsonObject ToTableRow(ListedItem item) => new()

@@ -16,9 +16,6 @@ internal sealed class LockEndpoint(KeyValueStore store, ConsoleRequestGuard guar
     private const int LocksPerPage = 25;
     private const int ListedContendersMax = 20;
     private const int ValuePreviewBytes = 160;
-    private const string LegacyConsumersSuffix = "/takers";
-
-    private static readonly ReadOptions LocalReadOptions = new() { Serializable = true };
 
     public void Map(RouteGroupBuilder console) => console.MapGet("api/locks", guard.WrapReadHandler(ListAsync));
 
@@ -34,12 +31,7 @@ internal sealed class LockEndpoint(KeyValueStore store, ConsoleRequestGuard guar
         List<ScannedWaitQueue> found = store.ScanLocalWaitQueues(
             afterName, searchText, LocksPerPage + 1,
             key => !key.Span.StartsWith(jobPrefix) && !key.Span.StartsWith(partitionPrefix) && !hiddenKeys.Contains(key));
-        List<ScannedWaitQueue> page = [];
-        foreach (ScannedWaitQueue waitQueue in found.Take(LocksPerPage))
-        {
-            if (!await IsOfQueueAsync(Encoding.UTF8.GetString(waitQueue.Name.Span), context.RequestAborted).ConfigureAwait(false))
-                page.Add(waitQueue);
-        }
+        List<ScannedWaitQueue> page = [.. found.Take(LocksPerPage)];
         Dictionary<long, (LeaseOwnerDto Owner, LeaseUse Use)> owners = await LeaseOwners.FindAsync(
             store, page.SelectMany(static waitQueue => waitQueue.Contenders.Take(ListedContendersMax)).Select(static pair => pair.Lease),
             context.RequestAborted).ConfigureAwait(false);
@@ -48,12 +40,6 @@ internal sealed class LockEndpoint(KeyValueStore store, ConsoleRequestGuard guar
             found.Count > LocksPerPage ? Base64Url.EncodeToString(found[LocksPerPage - 1].Name.Span) : null);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.LocksResponse).ConfigureAwait(false);
     }
-
-    // A queue's idle consumers of release 0.3 have keys like those of a lock. The page for queues shows them.
-    private async Task<bool> IsOfQueueAsync(string name, CancellationToken cancellationToken) =>
-        name.EndsWith(LegacyConsumersSuffix, StringComparison.Ordinal)
-        && await store.GetAsync(guard.WorkPrefix.Queues + name[..^LegacyConsumersSuffix.Length], LocalReadOptions, cancellationToken)
-            .ConfigureAwait(false) is not null;
 
     private static WaitQueueDto Describe(ScannedWaitQueue waitQueue, Dictionary<long, (LeaseOwnerDto Owner, LeaseUse Use)> owners)
     {

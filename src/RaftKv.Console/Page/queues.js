@@ -47,7 +47,9 @@ export function queuesView(main, argument, status) {
     const summary = element("section", { class: "work" });
     main.append(element("h1", {}, "Queues"), form, summary);
     const loaders = [
-        loader(summary, async () => describeAll(name ? { queues: [await read("queue", { name })] } : await read("queues"), status?.mayWrite)),
+        loader(summary, async () => name
+            ? describeOne(await read("queue", { name }), status?.mayWrite)
+            : describeAll(await read("queues"), status?.mayWrite)),
         ...name ? Object.keys(lists).map(state => itemList(main, name, state, status?.mayWrite)) : [],
     ];
     const update = () => loaders.forEach(load => load());
@@ -68,10 +70,21 @@ function describeAll({ queues, hasMore }, mayWrite) {
     ];
 }
 
+function describeOne(queue, mayWrite) {
+    const { blockedGroups, blockedGroupCount } = queue;
+    const rows = blockedGroups.map(
+        blocked => [blocked.group, noted(blocked.isDeadLetter ? "Dead letter" : "Retried", blocked.itemId), count(blocked.attempts), blocked.reason]);
+    return [
+        ...describeAll({ queues: [queue] }, mayWrite),
+        ...rows.length > 0 ? [element("h2", {}, "Blocked groups"), table(["Group", "Blocked by", "Attempts", "Reason"], rows)] : [],
+        blockedGroupCount > rows.length && quiet("More blocked groups are not listed. Their items are among the delayed items and dead letters."),
+    ];
+}
+
 function stateOf(queue) {
     const consumers = `consumers: ${count(queue.consumers)}`;
     if (queue.isPaused)
-        return noted(badge("Paused", "warning"), queue.hasOlderConsumers ? "Consumers with RaftKv 0.3 ignore the pause." : consumers);
+        return noted(badge("Paused", "warning"), consumers);
     if (queue.isUnconsumed)
         return noted(badge("No consumer", "bad"), "Start a replica with a handler.");
     const needsAttention = queue.hung > 0 || queue.failing > 0 || queue.deadLetters > 0;
@@ -84,7 +97,7 @@ function describe(queue) {
     return [
         element("a", { href: linkTo(name) }, name),
         stateOf(queue),
-        count(queue.depth),
+        noted(count(queue.depth), queue.blockedGroupCount > 0 && bad(`blocked groups: ${count(queue.blockedGroupCount)}`)),
         noted(count(ready), ready > 0 && oldestSeconds !== undefined && `oldest: ${age(oldestSeconds)}`),
         noted(count(queue.running), hung > 0 && bad(`${count(hung)} hung`)),
         noted(count(queue.delayed), queue.failing > 0 && bad(`${count(queue.failing)} failing`)),

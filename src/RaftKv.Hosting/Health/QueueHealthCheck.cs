@@ -9,13 +9,18 @@ namespace RaftKv.Hosting.Health;
 /// <summary>Reports a queue's dead letters, and why its handler makes no progress on this replica. It sends no request.</summary>
 internal sealed class QueueHealthCheck(string queueName, QueueHandlerMonitor monitor, QueueMetrics metrics) : IHealthCheck
 {
+    private const int DescribedGroupsMax = 3;
+
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
         string[] problems = [.. FindProblems(metrics.Status, monitor.Supervisor.Attempts)];
         return Task.FromResult(problems.Length > 0
             ? new HealthCheckResult(context.Registration.FailureStatus, string.Join(' ', problems))
-            : HealthCheckResult.Healthy(metrics.Status is { IsPaused: true } ? $"The queue '{queueName}' is paused." : null));
+            : HealthCheckResult.Healthy(
+                metrics.Status is { IsPaused: true } ? $"The queue '{queueName}' is paused." : DescribeBlockedGroups(metrics.Status)));
     }
+
+    private static bool IsStuck(BlockedGroup group) => group.IsDeadLetter || group.Attempts >= QueueInspector.FailingItemAttemptThreshold;
 
     private static TimeSpan WholeSeconds(TimeSpan time) => TimeSpan.FromSeconds((long)time.TotalSeconds);
 
@@ -37,5 +42,14 @@ internal sealed class QueueHealthCheck(string queueName, QueueHandlerMonitor mon
         }
         if (status is { DeadLetters: > 0 })
             yield return $"The queue '{queueName}' has dead letters ({status.DeadLetters}). Fix the cause, and then requeue or delete them.";
+        // A few retries are normal, so they are only described.
+        if (status?.BlockedGroups.Any(IsStuck) == true)
+            yield return DescribeBlockedGroups(status)!;
     }
+
+    private string? DescribeBlockedGroups(QueueStatus? status) => status is { BlockedGroupCount: > 0 }
+        ? $"The queue '{queueName}' has blocked groups ({status.BlockedGroupCount}). " + string.Join(' ', status.BlockedGroups
+            .OrderByDescending(IsStuck).Take(DescribedGroupsMax).Select(static group => $"The group '{group.Group}' waits for "
+                + (group.IsDeadLetter ? $"the dead letter {group.ItemId}." : $"item {group.ItemId}, which has failed attempt {group.Attempts}.")))
+        : null;
 }

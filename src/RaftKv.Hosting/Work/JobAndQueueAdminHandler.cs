@@ -180,10 +180,8 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
         switch (operation)
         {
             case PauseQueueOperation:
-                bool isPauseSupported = await store.Queues.PauseAsync(name, cancellationToken).ConfigureAwait(false);
-                return new WorkChange(
-                    $"The queue '{name}' is paused. Running handlers continue.",
-                    isPauseSupported ? null : StuckJobAndQueueDetector.PauseIgnoredWarning);
+                await store.Queues.PauseAsync(name, cancellationToken).ConfigureAwait(false);
+                return new WorkChange($"The queue '{name}' is paused. Running handlers continue.");
             case ResumeQueueOperation:
                 await store.Queues.ResumeAsync(name, cancellationToken).ConfigureAwait(false);
                 return new WorkChange($"The queue '{name}' is resumed.");

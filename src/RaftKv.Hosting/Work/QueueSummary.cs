@@ -24,13 +24,19 @@ internal record QueueSummary(string Name, long Depth, long Ready, double? Oldest
 
     public bool IsPaused { get; init; }
 
-    /// <summary>Whether a consumer runs a release that ignores a pause.</summary>
-    public bool HasOlderConsumers { get; init; }
+    /// <inheritdoc cref="QueueStatus.WaitingInGroups"/>
+    public long WaitingInGroups { get; init; }
+
+    /// <inheritdoc cref="QueueStatus.BlockedGroupCount"/>
+    public long BlockedGroupCount { get; init; }
+
+    /// <inheritdoc cref="QueueStatus.BlockedGroups"/>
+    public IReadOnlyList<BlockedGroupSummary> BlockedGroups { get => field ?? []; init; }
 
     /// <summary>Whether items have long been ready, and the queue's consumers start none of them.</summary>
     public bool IsStalled { get; init; }
 
-    public long Delayed => Math.Max(0, Depth - Ready - Running);
+    public long Delayed => Math.Max(0, Depth - Ready - Running - WaitingInGroups);
 
     public bool IsUnconsumed => this is { Ready: > 0, Consumers: 0, Running: 0, OldestSeconds: null or >= NoConsumerGraceSeconds };
 
@@ -45,7 +51,10 @@ internal record QueueSummary(string Name, long Depth, long Ready, double? Oldest
             Failing = activity.FailingCount,
             Consumers = activity.ConsumerCount,
             IsPaused = status.IsPaused,
-            HasOlderConsumers = activity.HasLegacyConsumers,
+            WaitingInGroups = status.WaitingInGroups,
+            BlockedGroupCount = status.BlockedGroupCount,
+            BlockedGroups = [.. status.BlockedGroups.Select(
+                static group => new BlockedGroupSummary(group.Group, group.ItemId, group.IsDeadLetter, group.Attempts, group.Reason))],
             IsStalled = status is { Ready: > 0, IsPaused: false } && status.OldestAge > StallThreshold && (activity.RunningCount > 0
                 ? activity.YoungestAttemptAge > StallThreshold
                 : activity.ConsumerCount > 0 && await StaysUntouchedAsync(store, name, status.Revision, cancellationToken).ConfigureAwait(false)),
@@ -68,3 +77,6 @@ internal record QueueSummary(string Name, long Depth, long Ready, double? Oldest
         return !isTouched;
     }
 }
+
+/// <inheritdoc cref="BlockedGroup"/>
+internal sealed record BlockedGroupSummary(string Group, string ItemId, bool IsDeadLetter, int Attempts, string? Reason);

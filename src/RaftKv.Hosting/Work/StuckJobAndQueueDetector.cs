@@ -1,3 +1,4 @@
+using RaftKv.Coordination;
 using RaftKv.Diagnostics;
 using RaftKv.Hosting.Jobs;
 using RaftKv.Hosting.Partitioning;
@@ -8,8 +9,6 @@ namespace RaftKv.Hosting.Work;
 /// <summary>Finds stuck jobs, partitions and queues. All findings are warnings, because the store keeps serving and no work is lost.</summary>
 internal static class StuckJobAndQueueDetector
 {
-    public const string PauseIgnoredWarning = "A consumer runs RaftKv 0.3 or earlier, and ignores the pause. Upgrade or stop that replica.";
-
     public static IEnumerable<Finding> GetFindings(JobList list) => list.Jobs
         .SelectMany(static job => FindProblems(job).Select(problem => ToFinding(CheckNames.Job, job.Name, problem)))
         .Concat(TruncationWarning(CheckNames.Job, list.HasMore, list.Jobs.Count));
@@ -105,9 +104,16 @@ internal static class StuckJobAndQueueDetector
             yield return ($"has {FormatCount(queue.DeadLetters, "dead letter")}.",
                 "Read the reasons with `raftkv queues dead NAME`, and fix the cause. Then run `raftkv queues requeue NAME`, or delete the items.");
         }
-        if (queue is { IsPaused: true } and ({ Ready: > 0 } or { HasOlderConsumers: true }))
+        if (queue.BlockedGroups.FirstOrDefault(static group => group.IsDeadLetter || group.Attempts >= QueueInspector.FailingItemAttemptThreshold)
+            is { } blocked)
         {
-            yield return ($"is paused, with {FormatCount(queue.Ready, "item")} waiting.{(queue.HasOlderConsumers ? $" {PauseIgnoredWarning}" : "")}",
+            yield return ($"has {FormatCount(queue.BlockedGroupCount, "blocked group")}. "
+                + $"The group '{blocked.Group}' waits for item {blocked.ItemId}.",
+                "List the groups with `raftkv queues blocked NAME`. Fix the cause and retry each item, or delete it to let its group continue.");
+        }
+        if (queue is { IsPaused: true, Ready: > 0 })
+        {
+            yield return ($"is paused, with {FormatCount(queue.Ready, "item")} waiting.",
                 "When its items may be handled again, run `raftkv queues resume NAME`.");
         }
         else if (queue.IsUnconsumed)

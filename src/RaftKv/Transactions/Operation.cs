@@ -7,6 +7,12 @@ public abstract class Operation
     {
     }
 
+    /// <summary>Set if the operation adds a queue item, by the code that has just created the operation.</summary>
+    internal EnqueueMark? Enqueue { get; set; }
+
+    /// <summary>Whether the operation has an <see cref="Enqueue"/> in any branch.</summary>
+    internal bool HasEnqueue => Enqueue is not null || this is TransactionOperation { Transaction.HasEnqueue: true };
+
     /// <summary>Whether the operation contains a put in any branch.</summary>
     internal bool HasPut => this is PutOperation or TransactionOperation { Transaction.HasPut: true };
 

@@ -32,6 +32,8 @@ public sealed class Transaction
             HasPut |= operation is { HasPut: true };
             HasTimeToLive |= operation is { HasTimeToLive: true };
             ReadsHistory |= operation is { ReadsHistory: true };
+            HasEnqueue |= operation is { HasEnqueue: true };
+            MayNeedPacking |= operation is TransactionOperation { Enqueue: not null };
         }
         PutBytesMax = Math.Max(SumPutBytes(success), SumPutBytes(failure));
         OptionalPutDepth = Math.Max(OptionalPutDepthOf(success), OptionalPutDepthOf(failure));
@@ -61,6 +63,12 @@ public sealed class Transaction
 
     internal bool HasTimeToLive { get; }
 
+    /// <inheritdoc cref="Operation.HasEnqueue"/>
+    internal bool HasEnqueue { get; }
+
+    /// <summary>Whether a queue item has become a nested transaction, for which a full branch leaves no room.</summary>
+    internal bool MayNeedPacking { get; init; }
+
     /// <summary>The most bytes of keys and values that the transaction can put.</summary>
     internal long PutBytesMax { get; }
 
@@ -84,14 +92,14 @@ public sealed class Transaction
     public Transaction Then(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
-        return new Transaction(_compares, [.. _success, .. operations], _failure);
+        return new Transaction(_compares, EnqueueOrderer.Order([.. _success, .. operations]), _failure);
     }
 
     /// <summary>Adds operations that run if any condition is false.</summary>
     public Transaction Else(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
-        return new Transaction(_compares, _success, [.. _failure, .. operations]);
+        return new Transaction(_compares, _success, EnqueueOrderer.Order([.. _failure, .. operations]));
     }
 
     private static int OptionalPutDepthOf(Operation[] operations)

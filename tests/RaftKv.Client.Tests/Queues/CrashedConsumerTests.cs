@@ -3,7 +3,7 @@ using RaftKv.Coordination;
 
 namespace RaftKv.Client.Tests.Queues;
 
-/// <summary>Consumers of this release and of earlier ones that crashed while they waited. Their leases outlast the tests.</summary>
+/// <summary>Consumers that crashed while they waited. Their leases outlast the tests.</summary>
 public sealed class CrashedConsumerTests(Homes homes)
 {
     private static readonly WaitOptions Patient = new() { TimeToLive = Homes.LeaseTime };
@@ -13,13 +13,12 @@ public sealed class CrashedConsumerTests(Homes homes)
     public async Task Crashed_consumers_between_live_ones_do_not_hold_up_ready_items(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
-        await store.PutAsync("stalled/takers/7", "record");
         List<Task<QueueItem?>> waiting = [];
         for (int process = 1; process <= 3; process++)
         {
             await AddCrashedAsync(store, "stalled");
             waiting.Add(new Interposed(store).Queues.TakeAsync("stalled", Patient).AsTask());
-            await Until.True(async () => await store.CountAsync(KeyRange.Prefix("stalled/")) == 1 + 3 * process, "it waits");
+            await Until.True(async () => await store.CountAsync(KeyRange.Prefix("stalled/")) == 2 * process, "it waits");
         }
 
         foreach (string value in new[] { "a", "b", "c" })
@@ -28,7 +27,6 @@ public sealed class CrashedConsumerTests(Homes homes)
         QueueItem?[] taken = await Task.WhenAll(waiting);
         Assert.Equal([("a", 1), ("b", 1), ("c", 1)], taken.Select(static item => (item!.ValueText, item.Attempt)).Order());
         await Task.WhenAll(taken.Select(static item => item!.CompleteAsync().AsTask()));
-        Assert.Equal("record", (await store.GetAsync("stalled/takers/7"))!.ValueText);
     }
 
     [Fact]
@@ -48,8 +46,7 @@ public sealed class CrashedConsumerTests(Homes homes)
     private static async Task AddCrashedAsync(IKeyValueStore store, string name)
     {
         long lease = (await store.Leases.GrantAsync(Homes.LeaseTime)).Id;
-        foreach (string key in (string[])
-            [$"{name}/takers/{lease:x}", new QueueKeyLayout(name).WaitingProcessKeys.KeyText(QueueItemIdCodec.Create((ulong)lease, dueAt: null))])
-            await store.PutAsync(key, "", new PutOptions { Lease = lease });
+        string key = new QueueKeyLayout(name).WaitingProcessKeys.KeyText(QueueItemIdCodec.Create((ulong)lease, dueAt: null));
+        await store.PutAsync(key, "", new PutOptions { Lease = lease });
     }
 }

@@ -176,14 +176,17 @@ public sealed class MergedCompletionTests
     });
 
     [Fact]
-    public void A_lagging_watch_does_not_make_a_candidate_of_the_item_that_is_being_completed() => SimulatedMember.Run(async member =>
+    public void An_item_that_a_page_has_before_a_hanging_watch_runs_once() => SimulatedMember.Run(async member =>
     {
         TaskCompletionSource nextBatch = new();
         ScriptedQueueClient client = new(member.Store);
+        // The consumer would read items that were prepared together all at once.
+        for (int value = 0; value < Items; value++)
+            await EnqueueAsync(member.Store, [value]);
 
-        LineLogger log = await DrainAsync(member, client, handlers: 1, async delivery =>
+        LineLogger log = await DrainAsync(member, client, handlers: 1, items: 0, handle: async delivery =>
         {
-            // The watch hangs from the enqueue of a late item, which the handler then finds by reading a page.
+            // The watch hangs from the enqueue of a late item, which the handler then finds by reading the queue again.
             if (_deliveries.Count == 1)
             {
                 await member.SettleAsync();

@@ -363,17 +363,20 @@ public sealed class OptimisticTransaction
             : PutOptions.KeepingLease(observedPair?.Lease);
     }
 
-    /// <summary>Buffers a put that is committed as it is, with its <see cref="PutOperation.OptionalPut"/>.</summary>
-    internal void BufferPreparedPut(PutOperation put)
+    /// <summary>Buffers an operation that is committed as it is, in the place of a put of the key. A later write of the key replaces it.</summary>
+    internal void BufferPrepared(string key, Operation operation)
     {
-        string key = System.Text.Encoding.UTF8.GetString(put.Key.Span);
-        PutOptions options = new() { TimeToLive = put.TimeToLive };
-        byte[] value = put.Value.ToArray();
         lock (_lock)
         {
-            BufferWrite(key, value, options);
-            (_preparedPuts ??= [])[key] = new PutOperation(put.Key, value, options) { OptionalPut = put.OptionalPut };
+            BufferWrite(key, (operation as PutOperation)?.Value.ToArray() ?? [], options: null);
+            (_preparedPuts ??= [])[key] = operation;
         }
+    }
+
+    internal Operation? FindPrepared(string key)
+    {
+        lock (_lock)
+            return _preparedPuts?.GetValueOrDefault(key);
     }
 
     private void ThrowIfFunctionReturned()

@@ -15,7 +15,7 @@ internal sealed class ClaimCandidateSelector(
 
     private static readonly TimeSpan UnclaimedItemTakeoverDelay = TimeSpan.FromMilliseconds(125);
 
-    private readonly HashSet<string?> _completingIds = [];
+    private readonly HashSet<string?> _completingKeys = [];
     private (string? Id, long Since) _firstReadyItem;
 
     public async ValueTask<(List<ReadyQueueItem> Items, TimeSpan? TimeUntilTakeover)> SelectAsync(
@@ -25,14 +25,17 @@ internal sealed class ClaimCandidateSelector(
             ? (int)waiterKey.OlderConsumerCount
             : 0;
         int candidateCount = Math.Max(1, consumers.Count * Math.Min(claimer.CandidatesPerConsumer, batchSizeMax));
-        _completingIds.Clear();
+        _completingKeys.Clear();
         foreach (ConsumerWaitList.WaitingConsumer consumer in consumers)
-            _completingIds.Add(consumer.Completion?.ItemId);
+            _completingKeys.Add(consumer.Completion?.ItemId is { } id ? ExclusionKeyOf(id) : null);
         List<ReadyQueueItem> items = await view.FindReadyItemsAsync(olderWaiterCount + candidateCount, batchSizeMax, IsCandidate).InPlace();
         if (view.IsQueuePaused || items.Count == 0)
             return ([], null);
         if (items.Find(filter.MayHaveCausedCrash) is { } crashSuspectItem)
             items.RemoveAll(item => item != crashSuspectItem && filter.MayHaveCausedCrash(item));
+        // A requeued dead letter, or a watch that lags, can make two items of a group look ready.
+        if (items.Exists(static item => item.Ticket is not null))
+            items = [.. items.DistinctBy(static item => ExclusionKeyOf(item.Id))];
         if (olderWaiterCount == 0)
             return (items, null);
         if (_firstReadyItem.Id != items[0].Id)
@@ -42,7 +45,10 @@ internal sealed class ClaimCandidateSelector(
         return remainingTime > TimeSpan.Zero ? ([.. items.Skip(olderWaiterCount)], remainingTime) : ([.. items.Take(candidateCount)], null);
     }
 
+    // The claims and completions of items with the same result write the same key. An escaped group cannot be taken for an ID because of the slash.
+    private static string ExclusionKeyOf(string id) => QueueItemIdCodec.HasGroup(id) ? $"/{QueueItemIdCodec.EscapedGroupOf(id)}" : id;
+
     // A watch that lags behind a page read can bring back an item that this process has claimed. A transaction that both completed and claimed that
     // item would write its keys twice, and be rejected.
-    private bool IsCandidate(ReadyQueueItem item) => !_completingIds.Contains(item.Id) && filter.Accepts(item);
+    private bool IsCandidate(ReadyQueueItem item) => !_completingKeys.Contains(ExclusionKeyOf(item.Id)) && filter.Accepts(item);
 }

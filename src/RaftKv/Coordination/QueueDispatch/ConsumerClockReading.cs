@@ -3,16 +3,15 @@ using System.Globalization;
 namespace RaftKv.Coordination;
 
 /// <summary>The value of a consumer's presence key: its clock in Unix milliseconds.</summary>
-/// <remarks>The flags are stored as the number of digits, because earlier releases ignore leading zeros.</remarks>
+/// <remarks>The number of digits marks a request.</remarks>
 /// <param name="Time">The clock.</param>
-/// <param name="Responds">Whether the consumer responds to requests. Those of earlier releases do not.</param>
 /// <param name="IsRequest">Whether the other consumers should write their keys again, to show that they are alive.</param>
-internal readonly record struct ConsumerClockReading(DateTimeOffset Time, bool Responds, bool IsRequest)
+internal readonly record struct ConsumerClockReading(DateTimeOffset Time, bool IsRequest)
 {
     private const int ResponderDigits = 15;
 
     public static ConsumerClockReading? Decode(KeyValue pair) => QueueItemClaimRecord.ParseUnixMillis(pair.ValueText) is { } time
-        ? new(time, pair.Value.Length >= ResponderDigits, pair.Value.Length > ResponderDigits)
+        ? new(time, pair.Value.Length > ResponderDigits)
         : null;
 
     public static string Encode(DateTimeOffset time, bool isRequest) =>

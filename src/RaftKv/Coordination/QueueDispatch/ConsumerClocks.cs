@@ -105,7 +105,7 @@ internal sealed class ConsumerClocks(QueueContext context, QueueKeyLayout keyLay
         if (_outvotedOn.Value.HasRequested && !voters.Any(voter => _requestedAtByRevision.ContainsKey(voter.ModRevision)))
             return;
         await WriteOwnKeyAsync(timeToLive, seenRevision, isRequest: true).InPlace();
-        foreach (KeyValue voter in voters.Where(voter => !_outvotedOn.Value.HasRequested && ConsumerClockReading.Decode(voter)!.Value.Responds))
+        foreach (KeyValue voter in _outvotedOn.Value.HasRequested ? [] : voters)
             _requestedAtByRevision.TryAdd(voter.ModRevision, context.TimeProvider.GetTimestamp());
         _outvotedOn = (dueAt, HasRequested: true);
     }

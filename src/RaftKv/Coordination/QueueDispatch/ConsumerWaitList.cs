@@ -167,7 +167,8 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
 
     internal sealed class WaitingConsumer(WaitOptions options, CancellationToken token) : TaskCompletionSource<ClaimedItem?>
     {
-        public (TimeSpan TimeToLive, int? AttemptsMax) ClaimOptions { get; } = (options.TimeToLive, (options as TakeOptions)?.AttemptsMax);
+        public (TimeSpan TimeToLive, int? AttemptsMax, bool ContinuesGroups) ClaimOptions { get; } =
+            (options.TimeToLive, (options as TakeOptions)?.AttemptsMax, options is TakeOptions { ContinuesGroupAfterDeadLetter: true });
 
         public CancellationToken Token => token;
 

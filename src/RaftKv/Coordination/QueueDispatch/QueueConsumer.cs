@@ -29,7 +29,7 @@ internal sealed class QueueConsumer(QueueDispatcher dispatcher)
                 return (null, true);
             if (await claimTask.InPlace() is not { } claimedItem)
                 return (null, false);
-            if (await LoadItemAsync(claimedItem, (options as TakeOptions)?.AttemptsMax).InPlace() is { } item)
+            if (await LoadItemAsync(claimedItem, options as TakeOptions).InPlace() is { } item)
                 return (item, false);
             completion = null;
         }
@@ -40,15 +40,13 @@ internal sealed class QueueConsumer(QueueDispatcher dispatcher)
     public async ValueTask<bool> TryRequeueUnreadableItemAsync(QueueItem item)
     {
         string unreadableMarkerKey = KeyLayout.Attempts.KeyText(item.Id + QueueKeyLayout.UnreadableByHandlersKeySuffix);
-        Transaction readTransaction = Transaction.Always(
-            Operation.Get(unreadableMarkerKey), Operation.Range(KeyLayout.HandlerPresenceKeys.AllKeys),
-            Operation.Range(KeyLayout.LegacyConsumersRange));
+        Transaction readTransaction = Transaction.Always(Operation.Get(unreadableMarkerKey), Operation.Range(KeyLayout.HandlerPresenceKeys.AllKeys));
         RangeResult[] rangeResults = [.. (await Context.Store.TransactAsync(readTransaction).InPlace()).Results.Cast<RangeResult>()];
         string[] handlerIds = [.. rangeResults[1].Items.Select(KeyLayout.HandlerPresenceKeys.IdOf).Where(QueueItemIdCodec.IsValid)];
         string[] failedHandlerIds =
             [.. rangeResults[0].Items.SelectMany(static pair => pair.ValueText.Split('\n')).Append(Dispatcher.HandlerId).Intersect(handlerIds)];
         item.ExtraWritesOnRequeue = [Operation.Put(unreadableMarkerKey, string.Join('\n', failedHandlerIds))];
-        if (failedHandlerIds.Length == handlerIds.Length && !rangeResults[2].Items.Any(LockKeyMatcher.Matches))
+        if (failedHandlerIds.Length == handlerIds.Length)
             return false;
         Dispatcher.Filter.SkipUnreadableItem(item.Id);
         await item.ReleaseUncountedAsync().InPlace();
@@ -56,23 +54,27 @@ internal sealed class QueueConsumer(QueueDispatcher dispatcher)
     }
 
     // Returns null if the item was canceled meanwhile. Values are read apart from the claims, so that large ones do not exceed a response's limit.
-    private async ValueTask<QueueItem?> LoadItemAsync(ClaimedItem claimedItem, int? attemptsMax)
+    private async ValueTask<QueueItem?> LoadItemAsync(ClaimedItem claimedItem, TakeOptions? options)
     {
         (IKeyValueStore store, string id, QueueItem? item) = (Context.Store, claimedItem.Item.Id, null);
         try
         {
             // A value never changes, so any member that has the value may serve it.
-            byte[] key = KeyLayout.Items.Key(id);
+            byte[] key = KeyLayout.ValuesOf(id).Key(id);
             if ((await store.GetAsync(key, LocalReadOptions).InPlace() ?? await store.GetAsync(key).InPlace()) is not { } pair)
+            {
+                // Someone may have deleted only the value, and the ticket would then be claimed forever.
+                if (claimedItem.Item.Ticket is not null)
+                    await store.TryCommitAsync(Transaction.Always(KeyLayout.Groups.OperationsToCancel(id))).InPlace();
                 return null;
+            }
             KeyValue? tracePair = Dispatcher.Options.ReadsTraceContext && QueueTracing.HasListeners
-                ? await store.GetAsync(
-                    KeyLayout.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix),
-                    StoreEnvironment.IsEmbedded(store) ? LocalReadOptions : null).InPlace()
+                ? await store.GetAsync(KeyLayout.TraceContextKey(id), StoreEnvironment.IsEmbedded(store) ? LocalReadOptions : null).InPlace()
                 : null;
-            item = new QueueItem(Context, KeyLayout, Dispatcher.Resolver, claimedItem, pair.Value, attemptsMax)
+            item = new QueueItem(Context, KeyLayout, Dispatcher.Resolver, claimedItem, pair.Value, options)
             {
                 TraceContext = tracePair?.ValueText,
+                Successor = claimedItem.Item.Ticket is { IsDetached: false } ? await Dispatcher.Backlogs.FindSuccessorAsync(id).InPlace() : null,
             };
             if (Dispatcher.Filter.MayHaveCausedCrash(claimedItem.Item))
                 _ = NotifyWhenReleasedAsync(item);

@@ -48,6 +48,8 @@ internal abstract class QueueDispatcher
 
     public UnfinishedAttemptResolver Resolver { get; }
 
+    public GroupBacklogReader Backlogs => View.Backlogs;
+
     public QueueContext Context { get; }
 
     public QueueKeyLayout KeyLayout { get; }
@@ -182,10 +184,10 @@ internal abstract class QueueDispatcher
 
     private async ValueTask ClaimAsync(List<WaitingConsumer> consumerBatch, List<ReadyQueueItem> items)
     {
-        (TimeSpan timeToLive, int? attemptsMax) = consumerBatch[0].ClaimOptions;
+        (TimeSpan timeToLive, int? attemptsMax, bool continuesGroups) = consumerBatch[0].ClaimOptions;
         if (items.FindAll(item => _claimer.MustSetAside(item, attemptsMax)) is [_, ..] undeliverableItems)
         {
-            await Task.WhenAll(undeliverableItems.Select(item => _claimer.SetAsideAsync(item, attemptsMax))).InPlace();
+            await Task.WhenAll(undeliverableItems.Select(item => _claimer.SetAsideAsync(item, attemptsMax, continuesGroups))).InPlace();
             undeliverableItems.ForEach(item => View.ItemIndex.AddOrReplace(new ReadyQueueItem(item.Id, Attempts: null)));
             return;
         }

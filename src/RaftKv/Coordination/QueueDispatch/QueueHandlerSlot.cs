@@ -53,8 +53,7 @@ internal sealed class QueueHandlerSlot(QueueConsumer consumer, TakeOptions optio
             _nextItemTask = RequestItemAsync(completion);
             MergeOutcome outcome = await completion.Outcome.InPlace();
             // Sending a successful completion again would report its item as lost.
-            if (outcome == MergeOutcome.NotCompleted
-                || (outcome == MergeOutcome.ResponseLost && await Store.CountAsync(consumer.KeyLayout.Items.SingleKeyRange(item.Id)).InPlace() > 0))
+            if (outcome == MergeOutcome.NotCompleted || (outcome == MergeOutcome.ResponseLost && !await item.IsRemovedAsync().InPlace()))
                 return await item.CommitCompletionAsync(transaction, CancellationToken.None).InPlace();
             QueueTracing.RecordSettleSpan(consumer.KeyLayout.QueueName, item, consumer.Context.TimeProvider.GetElapsedTime(startedAt));
             item.WaitEntry.OnKeyDeleted();

@@ -7,7 +7,8 @@ namespace RaftKv.Coordination;
 /// <summary>A local copy of the front of a queue. It reads each key once, and then follows a watch. Only the dispatcher's loop uses it.</summary>
 /// <remarks>
 /// The copy may be out of date, because every claim is conditional. It must not miss an item, so an item is dropped only on evidence that it is gone
-/// or has a claim. The watch then reports the deletion of that claim.
+/// or has a claim. The watch then reports the deletion of that claim. The keys sort by ID, but the items are delivered by commit. So an item is
+/// offered only when no earlier commit can be among the unread keys, or among the changes that the watch has yet to report.
 /// </remarks>
 internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayout, WakeSignal wakeSignal, Action<WatchEvent> onConsumerChanged)
     : IDisposable
@@ -21,9 +22,10 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
     // If the watch is further behind, the queue is read again.
     private static readonly TimeSpan WatchLagMax = TimeSpan.FromMilliseconds(250);
 
-    // The items that consumers of earlier releases hold. Their completions can leave records behind.
-    private readonly HashSet<string> _itemsHeldByLegacyConsumers = [];
-    private readonly Dictionary<string, ItemChangeFlags> _changeFlagsByItemId = [];
+    // What the current revision has changed. For a key that it has created among the items, the pair is kept too.
+    private readonly Dictionary<string, (ItemChangeFlags Flags, KeyValue? Created)> _changesByItemId = [];
+    private string? _lastCreatedId;
+    private bool _areCreationsReordered;
     private BufferedQueueWatcher? _watch;
     private int _pageSize = PageSizeMin;
 
@@ -41,6 +43,8 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
 
     public QueueItemIndex ItemIndex { get; private set; } = new();
 
+    public GroupBacklogReader Backlogs { get; } = new(context.Store, keyLayout);
+
     /// <summary>The copy has every change up to this revision. It is 0 until the queue is read.</summary>
     public long SyncedRevision { get; private set; }
 
@@ -57,7 +61,7 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
     {
         _watch?.Dispose();
         (_watch, ItemIndex, SyncedRevision, _firstUnreadId, _pageSize) = (null, new(), 0, QueueKeyLayout.KeyFolder.IdRangeStart, PageSizeMin);
-        _itemsHeldByLegacyConsumers.Clear();
+        Backlogs.Clear();
         ReadClaimCount = 0;
     }
 
@@ -115,16 +119,25 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
         while (true)
         {
             List<ReadyQueueItem> readyItems = [];
+            long unreadRevision = QueueItemIdCodec.RevisionOf(_firstUnreadId);
+            long awaitedRevision = 0;
             foreach (ReadyQueueItem item in ItemIndex.ReadyItems)
             {
-                if (readyItems.Count == count || string.CompareOrdinal(item.SortKey, _firstUnreadId) >= 0)
+                if (readyItems.Count == count || item.Rank.Revision >= unreadRevision)
                     break;
+                if (item.CommitRevision > SyncedRevision)
+                {
+                    awaitedRevision = item.CommitRevision;
+                    break;
+                }
                 if (itemFilter(item))
                     readyItems.Add(item);
             }
             if (readyItems.Exists(static item => item.Attempts is null))
                 await ReadAttemptRecordsAsync([.. ItemIndex.ReadyItems.Where(static item => item.Attempts is null).Take(batchSizeMax)]).InPlace();
-            else if (readyItems.Count < count && _firstUnreadId != QueueKeyLayout.KeyFolder.IdRangeEnd)
+            else if (readyItems.Count == 0 && awaitedRevision != 0)
+                await CatchUpAsync(awaitedRevision).InPlace();
+            else if (readyItems.Count < count && awaitedRevision == 0 && _firstUnreadId != QueueKeyLayout.KeyFolder.IdRangeEnd)
                 await ReadPageAsync().InPlace();
             else
                 return readyItems;
@@ -135,15 +148,13 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
     {
         if (keyLayout.Items.FindId(change.Key.Span) is { } itemId)
         {
-            if (change.Current is null or { Version: 1 })
-                _changeFlagsByItemId[itemId] =
-                    _changeFlagsByItemId.GetValueOrDefault(itemId) | (change.Current is null ? ItemChangeFlags.ItemDeleted : ItemChangeFlags.ItemPut);
+            // A ticket is written again when it becomes vacant or detached.
+            if (change.Current is null or { Version: 1 } || QueueItemIdCodec.HasGroup(itemId))
+                RecordItemChange(itemId, change.Current);
         }
         else if (keyLayout.Claims.FindId(change.Key.Span) is { } claimedId)
         {
-            _changeFlagsByItemId[claimedId] =
-                _changeFlagsByItemId.GetValueOrDefault(claimedId)
-                | (change.Current is null ? ItemChangeFlags.ClaimDeleted : ItemChangeFlags.ClaimPut);
+            AddChange(claimedId, change.Current is null ? ItemChangeFlags.ClaimDeleted : ItemChangeFlags.ClaimPut, created: null);
             // This process may have read the item since, after it gave the item back.
             if (change.Current is { } claim && !(ItemIndex.FindReady(claimedId)?.AttemptRecordRevision > change.Revision))
                 RecordClaim(claimedId, claim);
@@ -152,10 +163,31 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
         {
             IsQueuePaused = change.Current is not null;
         }
+        else if (keyLayout.Groups.FindRunningGroup(change.Key.Span) is { } group)
+        {
+            foreach (string heldBackId in change.Current is null ? ItemIndex.TakeHeldBack(group) : [])
+                MarkForReading(heldBackId);
+        }
         else
         {
             onConsumerChanged(change);
         }
+    }
+
+    // A watch reports a transaction's writes in their order. Unless that is the order of the IDs, the items have indexes, which must be read.
+    private void RecordItemChange(string id, KeyValue? pair)
+    {
+        AddChange(id, pair is null ? ItemChangeFlags.ItemDeleted : ItemChangeFlags.ItemPut, pair is { Version: 1 } ? pair : null);
+        if (pair is null || QueueItemIdCodec.HasGroup(id))
+            return;
+        _areCreationsReordered |= string.CompareOrdinal(id, _lastCreatedId) < 0;
+        _lastCreatedId = id;
+    }
+
+    private void AddChange(string id, ItemChangeFlags flag, KeyValue? created)
+    {
+        (ItemChangeFlags flags, KeyValue? earlierCreated) = _changesByItemId.GetValueOrDefault(id);
+        _changesByItemId[id] = (flags | flag, created ?? earlierCreated);
     }
 
     private void RecordClaim(string id, KeyValue claim)
@@ -163,31 +195,36 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
         ItemIndex.Remove(id);
         if (DelayedItem.FromClaim(id, claim) is { } delayedItem)
             ItemIndex.AddOrReplace(delayedItem);
-        else if (claim.Value.IsEmpty && QueueItemClaimRecord.Decode(claim).State == QueueItemState.Running)
-            _itemsHeldByLegacyConsumers.Add(id);
     }
 
     // The changes of one revision are judged together. A deleted claim, for example, makes an item ready unless the item was deleted too.
     private void ApplyRevisionChanges()
     {
-        foreach ((string id, ItemChangeFlags changeFlags) in _changeFlagsByItemId)
+        foreach ((string id, (ItemChangeFlags changeFlags, KeyValue? created)) in _changesByItemId)
         {
             if ((changeFlags & ItemChangeFlags.ClaimPut) != 0)
                 continue;
             ItemIndex.Remove(id);
-            bool hadLegacyClaim = _itemsHeldByLegacyConsumers.Remove(id);
-            if (string.CompareOrdinal(id, _firstUnreadId) >= 0
-                || (changeFlags == (ItemChangeFlags.ItemDeleted | ItemChangeFlags.ClaimDeleted) && !hadLegacyClaim))
+            if (string.CompareOrdinal(id, _firstUnreadId) >= 0 || changeFlags == (ItemChangeFlags.ItemDeleted | ItemChangeFlags.ClaimDeleted))
                 continue;
-            if (changeFlags != ItemChangeFlags.ItemPut)
-                ItemIndex.AddOrReplace(new ReadyQueueItem(id, Attempts: null));
-            else if (ItemIndex.ReadyItems.Count < ReadyItemsMax)
-                ItemIndex.AddOrReplace(ReadyQueueItem.NeverDelivered(id));
+            ReadyQueueItem item = changeFlags == ItemChangeFlags.ItemPut && created is not null
+                ? DescribeCreated(id, created)
+                : new(id, Attempts: null);
+            // A ticket that was passed on replaces another. It may be at the very front, so dropping it would mean reading the queue again.
+            if (created is null || item.Ticket?.Position.Revision < SyncedRevision || ItemIndex.ReadyItems.Count < ReadyItemsMax)
+                ItemIndex.AddOrReplace(item);
             else
                 _firstUnreadId = id;
         }
-        _changeFlagsByItemId.Clear();
+        _changesByItemId.Clear();
+        (_lastCreatedId, _areCreationsReordered) = (null, false);
     }
+
+    private ReadyQueueItem DescribeCreated(string id, KeyValue pair) =>
+        !QueueItemIdCodec.HasGroup(id) && !_areCreationsReordered ? ReadyQueueItem.NeverDelivered(id, pair.CreateRevision)
+        : QueueItemIdCodec.HasGroup(id) && GroupTicket.Decode(pair) is { } ticket
+            ? new(id, default(DeliveryAttemptRecord), 0, ticket.Position, ticket)
+        : new(id, Attempts: null);
 
     private async ValueTask ReadPageAsync()
     {
@@ -202,18 +239,21 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
         string endId = folders.Zip(
             pages, static (folder, page) => page.More ? QueueKeyLayout.ItemIdOf(folder.IdOf(page.Items[^1])) : QueueKeyLayout.KeyFolder.IdRangeEnd)
             .Min(StringComparer.Ordinal)!;
-        HashSet<string> itemIds = [.. pages[0].Items.Select(keyLayout.Items.IdOf)];
+        Dictionary<string, KeyValue> items = pages[0].Items.ToDictionary(keyLayout.Items.IdOf);
         Dictionary<string, KeyValue> claims = pages[1].Items.ToDictionary(keyLayout.Claims.IdOf);
         ReadClaimCount += claims.Count;
         HashSet<string> attemptRecordIds = [.. pages[2].Items.Select(keyLayout.Attempts.IdOf)];
-        foreach (string id in itemIds.Union(claims.Keys).Union(attemptRecordIds.Select(QueueKeyLayout.ItemIdOf)))
+        // A trace context is the only record that a claim does not depend on.
+        HashSet<string> idsWithRecords = [.. attemptRecordIds
+            .Where(static id => !id.EndsWith(QueueKeyLayout.TraceContextKeySuffix, StringComparison.Ordinal)).Select(QueueKeyLayout.ItemIdOf)];
+        foreach (string id in items.Keys.Union(claims.Keys).Union(attemptRecordIds.Select(QueueKeyLayout.ItemIdOf)))
         {
             if (string.CompareOrdinal(id, endId) >= 0 || !QueueItemIdCodec.IsValid(id))
                 continue;
-            if (itemIds.Contains(id) && claims.TryGetValue(id, out KeyValue? claim))
+            if (items.TryGetValue(id, out KeyValue? item) && claims.TryGetValue(id, out KeyValue? claim))
                 RecordClaim(id, claim);
-            else if (itemIds.Contains(id) && !attemptRecordIds.Contains(id) && !attemptRecordIds.Contains(id + QueueKeyLayout.DueDateKeySuffix))
-                ItemIndex.AddOrReplace(ReadyQueueItem.NeverDelivered(id));
+            else if (item is not null && !QueueItemIdCodec.HasGroup(id) && !idsWithRecords.Contains(id))
+                ItemIndex.AddOrReplace(ReadyQueueItem.NeverDelivered(id, item.CreateRevision));
             else
                 ItemIndex.AddOrReplace(new ReadyQueueItem(id, Attempts: null));
         }
@@ -224,40 +264,82 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
                 new BufferedQueueWatcher(context.Store, keyLayout.WatchedRange, readResult.Revision, wakeSignal.Set));
     }
 
-    // Also deletes the keys of items that no longer exist. Earlier releases and manual deletions leave those behind.
+    // Also passes vacant tickets on, and deletes the keys of items that no longer exist. Earlier releases and manual deletions leave those behind.
     private async ValueTask ReadAttemptRecordsAsync(ReadyQueueItem[] itemsWithUnknownAttempts)
     {
-        RangeOptions countOnlyOptions = new() { CountOnly = true };
-        Operation[] reads = [.. itemsWithUnknownAttempts.SelectMany(item => (Operation[])
-        [
-            Operation.Range(keyLayout.Items.SingleKeyRange(item.Id), countOnlyOptions), Operation.Range(keyLayout.Claims.SingleKeyRange(item.Id)),
-            Operation.Range(keyLayout.AttemptRecordRange(item.Id)),
-        ])];
-        TransactionResult readResult = await context.Store.TransactAsync(Transaction.Always(reads)).InPlace();
+        Operation[][] reads = [.. itemsWithUnknownAttempts.Select(item => OperationsToReadRecords(item.Id))];
+        TransactionResult readResult = await context.Store.TransactAsync(Transaction.Always([.. reads.SelectMany(static read => read)])).InPlace();
+        Queue<RangeResult> results = new(readResult.Results.Cast<RangeResult>());
         List<Operation> cleanupOperations = [];
-        foreach (((string id, _, _), RangeResult[] rangeResults) in itemsWithUnknownAttempts.Zip(readResult.Results.Cast<RangeResult>().Chunk(3)))
+        List<(string Id, long ModRevision)> vacantTickets = [];
+        foreach (string id in itemsWithUnknownAttempts.Select(static item => item.Id))
         {
-            ItemIndex.Remove(id);
-            KeyValue? attemptRecord = rangeResults[2].Items.FirstOrDefault(pair => keyLayout.Attempts.IdOf(pair) == id);
-            if (rangeResults[0].Count == 0)
+            KeyValue? item = results.Dequeue().Items.SingleOrDefault();
+            (RangeResult claims, RangeResult records) = (results.Dequeue(), results.Dequeue());
+            bool hasGroup = QueueItemIdCodec.HasGroup(id);
+            bool isGroupRunning = hasGroup && results.Dequeue().Count > 0;
+            GroupTicket? ticket = hasGroup && item is not null ? GroupTicket.Decode(item) : null;
+            if (item is null)
             {
-                if (rangeResults[1].Count + rangeResults[2].Count > 0)
+                ItemIndex.Remove(id);
+                if (claims.Count + records.Count > 0)
                 {
-                    cleanupOperations.Add(
-                        Operation.Nested(
-                            Transaction.When(Compare.Version(keyLayout.Items.SingleKeyRange(id)).Equal(0))
-                                .Then(keyLayout.OperationsToRemoveItem(id))));
+                    cleanupOperations.Add(Operation.Nested(
+                        Transaction.When(Compare.Version(keyLayout.Items.SingleKeyRange(id)).Equal(0))
+                            .Then(keyLayout.OperationsToRemoveRecords(id))));
                 }
             }
-            else if (rangeResults[1].Items is [var claim])
+            else if (claims.Items is [var claim])
                 RecordClaim(id, claim);
-            else if (rangeResults[2].Items.Any(pair => keyLayout.Attempts.IdOf(pair) == id + QueueKeyLayout.DueDateKeySuffix)
-                && QueueItemIdCodec.DueTimeOf(id) is { } dueAt)
-                ItemIndex.AddOrReplace(new DelayedItem(id, dueAt));
+            else if (hasGroup && ticket is null)
+                vacantTickets.Add((id, item.ModRevision));
+            else if (isGroupRunning)
+                ItemIndex.HoldBack(id);
             else
-                ItemIndex.AddOrReplace(new ReadyQueueItem(id, DeliveryAttemptRecord.Decode(attemptRecord), attemptRecord?.ModRevision ?? 0));
+                RecordUnclaimed(id, item, ticket, records);
         }
         if (cleanupOperations.Count > 0)
             await context.Store.TryCommitAsync(Transaction.Always(cleanupOperations)).InPlace();
+        if (vacantTickets.Count > 0)
+            await PassVacantTicketsAsync(vacantTickets).InPlace();
+    }
+
+    private Operation[] OperationsToReadRecords(string id)
+    {
+        bool hasGroup = QueueItemIdCodec.HasGroup(id);
+        Operation[] reads =
+        [
+            Operation.Range(keyLayout.Items.SingleKeyRange(id), new RangeOptions { KeysOnly = !hasGroup }),
+            Operation.Range(keyLayout.Claims.SingleKeyRange(id)), Operation.Range(keyLayout.AttemptRecordRange(id)),
+        ];
+        return hasGroup ? [.. reads, Operation.Range(keyLayout.Groups.RunningKeyOf(id))] : reads;
+    }
+
+    private void RecordUnclaimed(string id, KeyValue item, GroupTicket? ticket, RangeResult records)
+    {
+        if (FindRecord(QueueKeyLayout.DueDateKeySuffix) is not null && QueueItemIdCodec.DueTimeOf(id) is { } dueAt)
+        {
+            ItemIndex.AddOrReplace(new DelayedItem(id, dueAt));
+            return;
+        }
+        KeyValue? attemptRecord = FindRecord("");
+        QueuePosition position = ticket?.Position ?? new(item.CreateRevision, QueuePosition.DecodeIndex(FindRecord(QueueKeyLayout.IndexKeySuffix)));
+        ItemIndex.AddOrReplace(
+            new ReadyQueueItem(id, DeliveryAttemptRecord.Decode(attemptRecord), attemptRecord?.ModRevision ?? 0, position, ticket));
+
+        KeyValue? FindRecord(string suffix) => records.Items.FirstOrDefault(pair => keyLayout.Attempts.IdOf(pair) == id + suffix);
+    }
+
+    // The tickets stay in the index until the commit, in case it fails. If a ticket or its backlog has changed meanwhile, the watch reports it.
+    private async ValueTask PassVacantTicketsAsync(List<(string Id, long ModRevision)> tickets)
+    {
+        BacklogEntry?[] successors = await Task.WhenAll(tickets.Select(ticket => Backlogs.ReadFirstAsync(ticket.Id))).InPlace();
+        Operation[] passes = [.. tickets.Zip(successors, (ticket, successor) => Operation.Nested(
+            Transaction.When(Compare.ModRevision(keyLayout.Items.SingleKeyRange(ticket.Id)).Equal(ticket.ModRevision))
+                .Then(keyLayout.Groups.OperationToPassTicket(ticket.Id, successor))))];
+        await context.Store.TryCommitAsync(Transaction.Always(passes)).InPlace();
+        tickets.ForEach(ticket => ItemIndex.Remove(ticket.Id));
+        foreach (BacklogEntry successor in successors.OfType<BacklogEntry>())
+            MarkForReading(successor.Id);
     }
 }

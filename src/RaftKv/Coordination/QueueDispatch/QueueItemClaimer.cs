@@ -57,7 +57,7 @@ internal sealed class QueueItemClaimer(
 
     /// <summary>Delays an item whose attempt may have crashed a process, or makes an item that has no attempt left a dead letter.</summary>
     /// <remarks>The last attempt is followed by a delay too, in which a consumer that has only lost contact can take the attempt back.</remarks>
-    public async Task SetAsideAsync(ReadyQueueItem item, int? attemptsMax)
+    public async Task SetAsideAsync(ReadyQueueItem item, int? attemptsMax, bool continuesGroups)
     {
         DeliveryAttemptRecord record = new(item.Attempts!.Value.Count, item.Attempts.Value.Reason ?? DeliveryAttemptRecord.UnfinishedAttemptReason);
         bool isExhausted = record.Count >= attemptsMax;
@@ -65,6 +65,7 @@ internal sealed class QueueItemClaimer(
         Operation[] writes = delay is null
             ? keyLayout.OperationsToDeadLetterItem(item.Id, record, context.Now)
             : [keyLayout.OperationToStoreAttempts(item.Id, record), keyLayout.OperationToDelayItem(item.Id, context.Now, delay.Value)];
+        writes = [.. writes, .. keyLayout.Groups.OperationsAfterFailure(item, record, isDead: delay is null, continuesGroups)];
         if (await context.Store.TryCommitAsync(new Transaction(ItemStillReadyConditions(item), writes, [])).InPlace() is { Succeeded: false })
             return;
         if (delay is null)
@@ -147,9 +148,16 @@ internal sealed class QueueItemClaimer(
                 Operation.Put(keyLayout.Claims.Key(id), encodedClaim, putOptions),
                 Operation.Put(keyLayout.Attempts.Key(id), previousAttempts.ForNextAttempt().Encode()), .. extraOperations,
             ];
+            Compare[] conditions = ItemStillReadyConditions(items[itemIndex]);
+            if (items[itemIndex].Ticket is not null)
+            {
+                KeyRange runningKey = keyLayout.Groups.RunningKeyOf(id);
+                conditions = [.. conditions, Compare.Version(runningKey).Equal(0)];
+                claimWrites = [.. claimWrites, Operation.Put(runningKey.Start, default, putOptions)];
+            }
             return Operation.Nested(
                 new(
-                    ItemStillReadyConditions(items[itemIndex]), claimWrites,
+                    conditions, claimWrites,
                     itemIndex + consumerCount < items.Count ? [BuildClaimChain(itemIndex + consumerCount, putOptions, extraOperations)] : []));
         }
     }
@@ -198,7 +206,7 @@ internal sealed class QueueItemClaimer(
         }
         (IsHighlyContended, _needsNewLeases) = (claimedItems.Count == 0 && CandidatesPerConsumer == CandidatesPerConsumerMax, false);
         CandidatesPerConsumer = Math.Min(CandidatesPerConsumerMax, Math.Max(candidatesNeeded, CandidatesPerConsumer - 1));
-        claimedItems.Sort(static (left, right) => ReadyQueueItem.SortKeyComparer.Compare(left.Item, right.Item));
+        claimedItems.Sort(static (left, right) => ReadyQueueItem.RankComparer.Compare(left.Item, right.Item));
         return claimedItems;
     }
 
@@ -208,12 +216,16 @@ internal sealed class QueueItemClaimer(
         view.ItemIndex.Remove(item.Id);
         if (item.AttemptRecordRevision != 0)
             view.ItemIndex.AddOrReplace(new ReadyQueueItem(item.Id, Attempts: null));
+        else if (item.Ticket is not null)
+            view.ItemIndex.HoldBack(item.Id);
     }
 
     private Compare[] ItemStillReadyConditions(ReadyQueueItem item) =>
     [
         Compare.Version(keyLayout.Claims.SingleKeyRange(item.Id)).Equal(0),
-        Compare.Version(keyLayout.Items.SingleKeyRange(item.Id)).NotEqual(0),
+        item.Ticket is { } ticket
+            ? Compare.ModRevision(keyLayout.Items.SingleKeyRange(item.Id)).Equal(ticket.ModRevision)
+            : Compare.Version(keyLayout.Items.SingleKeyRange(item.Id)).NotEqual(0),
         Compare.ModRevision(keyLayout.Attempts.SingleKeyRange(item.Id)).Equal(item.AttemptRecordRevision),
     ];
 

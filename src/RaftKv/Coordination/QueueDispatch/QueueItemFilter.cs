@@ -6,7 +6,7 @@ internal sealed class QueueItemFilter(TimeProvider timeProvider, bool suspectsCr
     // When a replica leaves, the unreadable items are tried again, because nobody may be left who can read them. The replica gets time to restart.
     private static readonly TimeSpan RestartGracePeriod = TimeSpan.FromSeconds(30);
 
-    // They are also tried this often, because the watch does not report consumers of earlier releases.
+    // They are also tried this often, because a watch that restarts can miss that a replica has left.
     private static readonly TimeSpan UnreadableItemSkipTimeMax = TimeSpan.FromMinutes(5);
 
     private readonly Lock _lock = new();

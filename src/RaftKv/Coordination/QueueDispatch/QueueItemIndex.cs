@@ -8,10 +8,13 @@ internal sealed class QueueItemIndex
     private readonly Dictionary<string, ReadyQueueItem> _readyItemsById = [];
     private readonly Dictionary<string, DelayedItem> _delayedItemsById = [];
 
+    // Ready items whose group is running. They are few, because a group has one ticket, apart from requeued dead letters.
+    private readonly Dictionary<string, HashSet<string>> _heldBackIdsByGroup = [];
+
     // The earliest of the delays that were dropped to stay within DelayedItemsMax.
     private DateTimeOffset _earliestEvictedCheckAt = DateTimeOffset.MaxValue;
 
-    public SortedSet<ReadyQueueItem> ReadyItems { get; } = new(ReadyQueueItem.SortKeyComparer);
+    public SortedSet<ReadyQueueItem> ReadyItems { get; } = new(ReadyQueueItem.RankComparer);
 
     public SortedSet<DelayedItem> DelayedItems { get; } = new(DelayedItem.CheckTimeComparer);
 
@@ -39,8 +42,23 @@ internal sealed class QueueItemIndex
         }
     }
 
+    /// <summary>Sets an item aside until its group has stopped running.</summary>
+    public void HoldBack(string id)
+    {
+        Remove(id);
+        string group = QueueItemIdCodec.EscapedGroupOf(id);
+        _heldBackIdsByGroup.TryAdd(group, []);
+        _heldBackIdsByGroup[group].Add(id);
+    }
+
+    /// <summary>Forgets the items that were held back for an escaped group, and returns their IDs.</summary>
+    public IEnumerable<string> TakeHeldBack(string group) => _heldBackIdsByGroup.Remove(group, out HashSet<string>? ids) ? ids : [];
+
     public void Remove(string id)
     {
+        if (_heldBackIdsByGroup.Count > 0 && QueueItemIdCodec.HasGroup(id) && QueueItemIdCodec.EscapedGroupOf(id) is var group
+            && _heldBackIdsByGroup.TryGetValue(group, out HashSet<string>? ids) && ids.Remove(id) && ids.Count == 0)
+            _heldBackIdsByGroup.Remove(group);
         if (_readyItemsById.Remove(id, out ReadyQueueItem? readyItem))
             ReadyItems.Remove(readyItem);
         else if (_delayedItemsById.Remove(id, out DelayedItem? delayedItem))

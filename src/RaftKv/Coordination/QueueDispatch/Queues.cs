@@ -7,8 +7,9 @@ namespace RaftKv.Coordination;
 
 /// <summary>Distributed work queues with at-least-once delivery. An item stays in its queue until a consumer completes it.</summary>
 /// <remarks>
-/// Items are delivered oldest first. An item is delivered again if its consumer crashes or releases it. If it fails a second time, it waits behind
-/// the other items. Make the processing idempotent, or write its results with <see cref="QueueItem.CompleteAsync"/>.
+/// Items are delivered in commit order. An item is delivered again if its consumer crashes or releases it. If it fails a second time, it waits behind
+/// the other items. The items of a group are handled one at a time. Make the processing idempotent, or write its results with
+/// <see cref="QueueItem.CompleteAsync"/>.
 /// </remarks>
 public sealed class Queues
 {
@@ -93,7 +94,7 @@ public sealed class Queues
     /// <param name="value">The item.</param>
     /// <param name="delay">The minimum time from the commit to the first delivery.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>An operation for one item, to be committed once. The item's position in the queue is determined by this call.</returns>
+    /// <returns>An operation for one item, to be committed once. The commit determines the item's position in the queue.</returns>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<Operation> PrepareEnqueueAsync(
@@ -106,7 +107,7 @@ public sealed class Queues
     /// <param name="type">The JSON type information of the item.</param>
     /// <param name="delay">The minimum time from the commit to the first delivery.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>An operation for one item, to be committed once. The item's position in the queue is determined by this call.</returns>
+    /// <returns>An operation for one item, to be committed once. The commit determines the item's position in the queue.</returns>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<Operation> PrepareEnqueueAsync<T>(
         string name, T value, JsonTypeInfo<T> type, TimeSpan delay = default, CancellationToken cancellationToken = default) =>
@@ -122,7 +123,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask<string> ScheduleAsync(
         string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
-        ProducerFor(name).SendAsync(value, due, cancellationToken).ToApplication();
+        ProducerFor(name).SendAsync(value, due, group: null, cancellationToken).ToApplication();
 
     /// <summary>Schedules an item as JSON.</summary>
     /// <param name="name">The queue's name.</param>
@@ -147,7 +148,7 @@ public sealed class Queues
     public ValueTask<string> ScheduleAsync(
         OptimisticTransaction transaction, string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null,
         CancellationToken cancellationToken = default) =>
-        ProducerFor(name).AddToTransactionAsync(transaction, value, due, cancellationToken).ToApplication();
+        ProducerFor(name).AddToTransactionAsync(transaction, value, due, group: null, cancellationToken).ToApplication();
 
     /// <summary>Schedules an item as JSON when an optimistic transaction commits. This never causes a conflict.</summary>
     /// <param name="transaction">A transaction on the same store.</param>
@@ -172,7 +173,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<(string Id, Operation Operation)> PrepareScheduleAsync(
         string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
-        ProducerFor(name).PrepareAsync(value, due, cancellationToken).ToApplication();
+        ProducerFor(name).PrepareAsync(value, due, group: null, cancellationToken).ToApplication();
 
     /// <summary>Creates an operation that schedules an item as JSON, for a <see cref="Transaction"/> with other writes.</summary>
     /// <param name="name">The queue's name.</param>
@@ -267,14 +268,13 @@ public sealed class Queues
     /// <summary>Stops the deliveries of a queue on all replicas. Running attempts continue, and producers can still add items.</summary>
     /// <param name="name">The queue's name.</param>
     /// <param name="cancellationToken">Cancels the wait. The change may still be applied.</param>
-    /// <returns>False if the queue has a consumer of release 0.3 or earlier, which ignores the pause. The other consumers still pause.</returns>
+    /// <returns>Always true.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<bool> PauseAsync(string name, CancellationToken cancellationToken = default)
     {
-        QueueConsumerActivity activity = await GetActivityAsync(name, cancellationToken).InPlace();
         await CreateEditor(name).SetPausedAsync(true, cancellationToken).InPlace();
-        return !activity.HasLegacyConsumers;
+        return true;
     }
 
     /// <summary>Resumes the deliveries of a paused queue.</summary>
@@ -293,7 +293,7 @@ public sealed class Queues
     public ValueTask<bool> RetryNowAsync(string name, string id, CancellationToken cancellationToken = default) =>
         MakeReadyAsync(name, id, editor => editor.RetryNowAsync(id, claimRevision: null, cancellationToken)).ToApplication();
 
-    /// <summary>Lists a queue's dead letters in queue order. You can requeue or delete them while you enumerate.</summary>
+    /// <summary>Lists a queue's dead letters in the order of their IDs. You can requeue or delete them while you enumerate.</summary>
     /// <param name="name">The queue's name.</param>
     /// <param name="cancellationToken">Cancels the enumeration.</param>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
@@ -307,7 +307,7 @@ public sealed class Queues
             foreach (KeyValue record in records)
             {
                 string id = keyLayout.DeadLetters.IdOf(record);
-                if (await _store.GetAsync(keyLayout.Items.Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
+                if (await _store.GetAsync(keyLayout.ValuesOf(id).Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
                     yield return new DeadLetter(id, item.Value, DeliveryAttemptRecord.Decode(record));
             }
         }
@@ -359,7 +359,7 @@ public sealed class Queues
         new(new HostedQueueDispatcher(_consumerContexts.Current, new QueueKeyLayout(name), options, timeToLive));
 
     // The last producer is reused, so that the waiting calls of an import do not each keep the queue's keys.
-    private QueueProducer ProducerFor(string name) =>
+    internal QueueProducer ProducerFor(string name) =>
         _lastProducer is { } last && last.QueueName == name ? last : _lastProducer = new(_context, new QueueKeyLayout(name));
 
     private QueueInspector CreateInspector(string name) => new(_context, new QueueKeyLayout(name));

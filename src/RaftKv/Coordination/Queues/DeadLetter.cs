@@ -11,6 +11,9 @@ public sealed class DeadLetter
     /// <summary>Identifies the dead letter within its queue.</summary>
     public string Id { get; }
 
+    /// <inheritdoc cref="QueueItem.Group"/>
+    public string? Group => QueueItemIdCodec.GroupOf(Id);
+
     /// <summary>The value that was enqueued.</summary>
     public ReadOnlyMemory<byte> Value { get; }
 

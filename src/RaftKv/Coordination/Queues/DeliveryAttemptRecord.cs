@@ -25,8 +25,11 @@ internal readonly record struct DeliveryAttemptRecord(int Count, string? Reason,
     public string? ApplicationReason => Reason is UnfinishedAttemptReason or ShutdownReason or CanceledForRetryReason ? null : Reason;
 
     /// <summary>Treats a missing record as never delivered. A damaged record is treated the same way, so that it does not block the queue.</summary>
-    public static DeliveryAttemptRecord Decode(KeyValue? pair) =>
-        pair?.ValueText.Split('\n', 2) is { } lines && int.TryParse(lines[0], NumberStyles.None, CultureInfo.InvariantCulture, out int count)
+    public static DeliveryAttemptRecord Decode(KeyValue? pair) => Parse(pair?.ValueText);
+
+    /// <inheritdoc cref="Decode"/>
+    public static DeliveryAttemptRecord Parse(string? text) =>
+        text?.Split('\n', 2) is { } lines && int.TryParse(lines[0], NumberStyles.None, CultureInfo.InvariantCulture, out int count)
             ? new DeliveryAttemptRecord(count, lines.ElementAtOrDefault(1), EndedWithoutReason: lines is [['0', _, ..]])
             : default;
 

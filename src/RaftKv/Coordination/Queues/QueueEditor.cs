@@ -18,19 +18,24 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keyLayout
     }
 
     public ValueTask<bool> CancelItemAsync(string id, CancellationToken cancellationToken) =>
-        CommitIfItemExistsAsync(keyLayout.Items, id, keyLayout.OperationsToRemoveItem, cancellationToken);
+        CommitIfItemExistsAsync(
+            keyLayout.ValuesOf(id ?? throw new ArgumentNullException(nameof(id))), id, keyLayout.OperationsToRemoveItem, cancellationToken);
 
     public async ValueTask<bool> CancelItemAsync(OptimisticTransaction transaction, string id)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         ArgumentNullException.ThrowIfNull(id);
-        if (!QueueItemIdCodec.IsValid(id) || await transaction.ReadAsync(keyLayout.Items.KeyText(id)).InPlace() is null)
+        if (!QueueItemIdCodec.IsValid(id))
+            return false;
+        if (QueueItemIdCodec.HasGroup(id))
+            return await CancelGroupedItemAsync(transaction, id).InPlace();
+        if (await transaction.ReadAsync(keyLayout.Items.KeyText(id)).InPlace() is null)
             return false;
         transaction.Delete(keyLayout.Items.KeyText(id));
         transaction.Delete(keyLayout.Claims.KeyText(id));
         transaction.Delete(keyLayout.DeadLetters.KeyText(id));
-        foreach (string suffix in (string[])["", QueueKeyLayout.DueDateKeySuffix, QueueKeyLayout.TraceContextKeySuffix,
-            QueueKeyLayout.UnreadableByHandlersKeySuffix])
+        foreach (string suffix in (string[])["", QueueKeyLayout.DueDateKeySuffix, QueueKeyLayout.IndexKeySuffix,
+            QueueKeyLayout.TraceContextKeySuffix, QueueKeyLayout.UnreadableByHandlersKeySuffix])
             transaction.Delete(keyLayout.Attempts.KeyText(id + suffix));
         return true;
     }
@@ -39,7 +44,7 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keyLayout
     {
         ArgumentNullException.ThrowIfNull(id);
         return QueueItemIdCodec.IsValid(id)
-            ? Operation.Nested(TransactionIfItemExists(keyLayout.Items, id).Then(keyLayout.OperationsToRemoveItem(id)))
+            ? Operation.Nested(TransactionIfItemExists(keyLayout.ValuesOf(id), id).Then(keyLayout.OperationsToRemoveItem(id)))
             : throw new ArgumentException($"'{id}' is not the ID of a queue item. Pass the ID that ScheduleAsync has returned.", nameof(id));
     }
 
@@ -106,8 +111,23 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keyLayout
     private static Transaction TransactionIfItemExists(QueueKeyLayout.KeyFolder folder, string id) =>
         Transaction.When(Compare.Version(folder.SingleKeyRange(id)).NotEqual(0));
 
-    private Operation[] OperationsToRequeueDeadLetter(string id) =>
-        [keyLayout.DeadLetters.CreateDeleteOperation(id), keyLayout.Claims.CreateDeleteOperation(id)];
+    private Operation[] OperationsToRequeueDeadLetter(string id)
+    {
+        Operation[] deletions = [keyLayout.DeadLetters.CreateDeleteOperation(id), keyLayout.Claims.CreateDeleteOperation(id)];
+        return QueueItemIdCodec.HasGroup(id) ? [.. deletions, keyLayout.Groups.Blockers.CreateDeleteOperation(id)] : deletions;
+    }
+
+    // The cancellation takes the place of the item's enqueue, if the same transaction has one.
+    private async ValueTask<bool> CancelGroupedItemAsync(OptimisticTransaction transaction, string id)
+    {
+        string key = keyLayout.Items.KeyText(id);
+        bool exists = transaction.FindPrepared(key) is { } prepared
+            ? prepared.HasEnqueue
+            : await transaction.ReadAsync(keyLayout.Groups.Values.KeyText(id)).InPlace() is not null;
+        if (exists)
+            transaction.BufferPrepared(key, CreateCancelItemOperation(id));
+        return exists;
+    }
 
     private async ValueTask<bool> CommitIfItemExistsAsync(
         QueueKeyLayout.KeyFolder folder, string id, Func<string, Operation[]> createOperations, CancellationToken cancellationToken)

@@ -5,12 +5,15 @@ namespace RaftKv.Coordination;
 /// <summary>Reads the state of one queue for operators. It writes nothing, and needs no watch or lease.</summary>
 internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLayout)
 {
+    /// <summary>After this many attempts, an item that is still retried is reported.</summary>
+    public const int FailingItemAttemptThreshold = 5;
+
     private const int PageSizeMax = 1000;
     private const int PageValueBytesMax = 16 << 20;
     private const int ParallelReadsMax = 16;
-    private const int FailingItemAttemptThreshold = 5;
 
     private static readonly RangeOptions FirstPageOptions = new() { KeysOnly = true, Limit = 100 };
+    private static readonly RangeOptions BlockerPageOptions = new() { Limit = 100 };
     private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
     private static readonly RangeOptions PageOptions = new() { Limit = 1000 };
 
@@ -23,11 +26,16 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
         Operation[] reads =
         [
             .. folders.Select(static folder => Operation.Range(folder.AllKeys, FirstPageOptions)),
+            Operation.Range(keyLayout.Groups.Values.AllKeys, CountOnlyOptions), Operation.Range(keyLayout.Groups.AllOpenMarks, CountOnlyOptions),
+            Operation.Range(keyLayout.Groups.AllBacklogs, CountOnlyOptions), Operation.Range(keyLayout.Groups.Blockers.AllKeys, BlockerPageOptions),
             Operation.Range(keyLayout.ConsumersRange, CountOnlyOptions), Operation.Range(keyLayout.PausedKey),
         ];
         TransactionResult result = await Store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
         long[] counts = [.. folders.Zip(result.Results, CountQueueOwnedKeys)];
-        (long depth, long ready, long deadLetterCount) = (Math.Max(0, counts[0] - counts[2]), Math.Max(0, counts[0] - counts[1]), counts[2]);
+        RangeResult[] groupResults = [.. result.Results.Skip(folders.Length).Cast<RangeResult>()];
+        (long groupedCount, long ticketCount, RangeResult blockers) = (groupResults[0].Count, groupResults[1].Count, groupResults[3]);
+        (long depth, long ready, long deadLetterCount) =
+            (Math.Max(0, counts[0] - ticketCount + groupedCount - counts[2]), Math.Max(0, counts[0] - counts[1]), counts[2]);
         (long dueCount, string? firstDueId) = counts[1] > deadLetterCount && result.Results[^2] is RangeResult { Count: 0 }
             ? await dueItemFinder.FindAsync(context, keyLayout, cancellationToken).InPlace()
             : default;
@@ -39,6 +47,9 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
         {
             IsPaused = ((RangeResult)result.Results[^1]).Count > 0,
             Revision = result.Revision,
+            WaitingInGroups = groupResults[2].Count,
+            BlockedGroupCount = blockers.Count,
+            BlockedGroups = [.. blockers.Items.Select(pair => new BlockedGroup(keyLayout.Groups.Blockers.IdOf(pair), pair))],
         };
     }
 
@@ -52,18 +63,15 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
         Transaction readTransaction = Transaction.Always(
             Operation.Range(keyLayout.HandlerPresenceKeys.AllKeys, CountOnlyOptions),
             Operation.Range(keyLayout.WaitingProcessKeys.AllKeys, CountOnlyOptions),
-            Operation.Range(keyLayout.LegacyConsumersRange, PageOptions),
             Operation.Range(keyLayout.Attempts.AllKeys, PageOptions));
         RangeResult[] rangeResults = [.. (await Store.TransactAsync(readTransaction, cancellationToken).InPlace()).Results.Cast<RangeResult>()];
-        int legacyConsumerCount = rangeResults[2].Items.Count(LockKeyMatcher.Matches);
         List<(string Id, QueueItemClaimRecord Claim)> runningClaims = await FindClaimsAsync(
             QueueItemState.Running, null, int.MaxValue, cancellationToken).InPlace();
         DateTimeOffset now = context.Now;
         return new QueueConsumerActivity(
-            (int)Math.Max(rangeResults[0].Count, rangeResults[1].Count) + legacyConsumerCount,
-            legacyConsumerCount > 0 || runningClaims.Any(static entry => entry.Claim.StateEnteredAt is null), runningClaims.Count,
+            (int)Math.Max(rangeResults[0].Count, rangeResults[1].Count), runningClaims.Count,
             runningClaims.Count(entry => now > entry.Claim.DueOrOverdueAt), now - runningClaims.Max(static entry => entry.Claim.StateEnteredAt),
-            rangeResults[3].Items.Count(
+            rangeResults[2].Items.Count(
                 pair => QueueItemIdCodec.IsValid(keyLayout.Attempts.IdOf(pair))
                     && DeliveryAttemptRecord.Decode(pair).Count >= FailingItemAttemptThreshold));
     }
@@ -111,7 +119,7 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
     {
         QueueKeyLayout.KeyFolder recordFolder = claim.State == QueueItemState.Dead ? keyLayout.DeadLetters : keyLayout.Attempts;
         Transaction readTransaction = Transaction.Always(
-            Operation.Range(keyLayout.Items.SingleKeyRange(id)), Operation.Range(recordFolder.SingleKeyRange(id)));
+            Operation.Range(keyLayout.ValuesOf(id).SingleKeyRange(id)), Operation.Range(recordFolder.SingleKeyRange(id)));
         return (await Store.TransactAsync(readTransaction, cancellationToken).InPlace())
             .Results is [RangeResult { Items: [var item] }, RangeResult attemptRecordResult]
             ? new QueueItemInfo(id, item.Value, claim, DeliveryAttemptRecord.Decode(attemptRecordResult.Items.SingleOrDefault()), context.Now)

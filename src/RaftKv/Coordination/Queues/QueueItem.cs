@@ -13,20 +13,31 @@ public sealed class QueueItem : Hold
     private readonly QueueKeyLayout _keyLayout;
     private readonly UnfinishedAttemptResolver _resolver;
     private readonly ClaimedItem _claimedItem;
+    private readonly bool _continuesGroupAfterDeadLetter;
 
     internal QueueItem(
         QueueContext context, QueueKeyLayout keyLayout, UnfinishedAttemptResolver resolver, ClaimedItem claimedItem, ReadOnlyMemory<byte> value,
-        int? attemptsMax)
+        TakeOptions? options)
         : base(claimedItem.Claim)
     {
         (_context, _keyLayout, _resolver, _claimedItem, Id, Value) = (context, keyLayout, resolver, claimedItem, claimedItem.Item.Id, value);
         DeliveryAttemptRecord previousAttempts = claimedItem.Item.Attempts!.Value;
         (Attempt, PreviousReason) = (previousAttempts.ForNextAttempt().Count, previousAttempts.ApplicationReason);
-        IsLastAttempt = Attempt >= attemptsMax;
+        (IsLastAttempt, _continuesGroupAfterDeadLetter) = (Attempt >= options?.AttemptsMax, options?.ContinuesGroupAfterDeadLetter == true);
     }
 
     /// <summary>Identifies the item within its queue. It stays the same in every attempt, and for a dead letter.</summary>
     public string Id { get; }
+
+    /// <summary>The group with which the item was enqueued, or null.</summary>
+    public string? Group => QueueItemIdCodec.GroupOf(Id);
+
+    /// <summary>
+    /// A number that is above those of all earlier items of the group, and stays the same through retries and requeues. A receiver can reject a late
+    /// duplicate by keeping the highest number of each group.
+    /// </summary>
+    /// <value>0 for an item without a group. The numbers have gaps.</value>
+    public long SequenceNumber => _claimedItem.Item.Ticket?.Position.SequenceNumber ?? 0;
 
     /// <summary>The value that was enqueued.</summary>
     public ReadOnlyMemory<byte> Value { get; }
@@ -44,6 +55,9 @@ public sealed class QueueItem : Hold
     public string? PreviousReason { get; }
 
     internal string? TraceContext { get; init; }
+
+    /// <summary>The next item of the group, as of the start of this attempt.</summary>
+    internal BacklogEntry? Successor { get; init; }
 
     /// <summary>Writes that are committed when the item is given back.</summary>
     internal Operation[] ExtraWritesOnRequeue { get; set; } = [];
@@ -77,7 +91,7 @@ public sealed class QueueItem : Hold
                 "The transaction must not have an Else branch, because a false condition writes nothing. If you need an Else branch, wrap the "
                 + "transaction in Operation.Nested.", nameof(transaction));
         }
-        return CommitCompletionAsync(BuildCompletion(transaction), cancellationToken).ToApplication();
+        return CompleteAndAnnounceAsync(BuildCompletion(transaction), cancellationToken).ToApplication();
     }
 
     /// <summary>Gives the item back, so that it is delivered again after a delay. After its last attempt, it becomes a dead letter instead.</summary>
@@ -93,14 +107,23 @@ public sealed class QueueItem : Hold
     public async ValueTask AbandonAsync(TimeSpan delay = default, string? reason = null, CancellationToken cancellationToken = default)
     {
         QueueKeyLayout.ValidateDelay(delay);
+        DeliveryAttemptRecord record = new(Attempt, reason);
         Operation[] writes = IsLastAttempt
-            ? _keyLayout.OperationsToDeadLetterItem(Id, new DeliveryAttemptRecord(Attempt, reason), _context.Now)
+            ? _keyLayout.OperationsToDeadLetterItem(Id, record, _context.Now)
             :
             [
-                _keyLayout.OperationToStoreAttempts(Id, new DeliveryAttemptRecord(Attempt, reason, EndedWithoutReason: reason is null)),
+                _keyLayout.OperationToStoreAttempts(Id, record with { EndedWithoutReason = reason is null }),
                 delay > TimeSpan.Zero ? _keyLayout.OperationToDelayItem(Id, _context.Now, delay) : _keyLayout.Claims.CreateDeleteOperation(Id),
                 .. ExtraWritesOnRequeue,
             ];
+        if (QueueItemIdCodec.HasGroup(Id))
+        {
+            writes =
+            [
+                .. writes, Operation.Delete(_keyLayout.Groups.RunningKeyOf(Id)),
+                .. _keyLayout.Groups.OperationsAfterFailure(_claimedItem.Item, record, IsLastAttempt, _continuesGroupAfterDeadLetter),
+            ];
+        }
         await EndClaimAsync(WhileHeld([], writes), ReservedSpaceAccessReason.CleanupStep, cancellationToken).InPlace();
         if (!IsLastAttempt && delay == TimeSpan.Zero)
             _resolver.OnReady(Id);
@@ -109,14 +132,22 @@ public sealed class QueueItem : Hold
     /// <summary>Builds the transaction that removes the item, together with the caller's conditions and writes.</summary>
     internal Transaction BuildCompletion(Transaction transaction) => WhileHeld(transaction.Compares,
     [
-        _keyLayout.Items.CreateDeleteOperation(Id), _keyLayout.Claims.CreateDeleteOperation(Id), _keyLayout.DeleteAttemptRecordsOperation(Id),
-        .. transaction.Success,
+        .. _claimedItem.Item.Ticket is { } ticket
+            ? _keyLayout.Groups.OperationsToComplete(Id, ticket, Successor, transaction.Success)
+            : [_keyLayout.Items.CreateDeleteOperation(Id)],
+        _keyLayout.Claims.CreateDeleteOperation(Id), _keyLayout.DeleteAttemptRecordsOperation(Id), .. transaction.Success,
     ]);
+
+    /// <summary>Reads whether the item is gone, and has left no key with its lease. Only then may the lease be used again.</summary>
+    internal async ValueTask<bool> IsRemovedAsync() => await _context.Store.CountAsync(_keyLayout.ValuesOf(Id).SingleKeyRange(Id)).InPlace() == 0
+        && !(QueueItemIdCodec.HasGroup(Id)
+            && (await _context.Store.GetAsync(_keyLayout.Groups.RunningKeyOf(Id).Start).InPlace())?.Lease == WaitEntry.Lease.Id);
 
     /// <summary>Sends the result of <see cref="BuildCompletion"/> alone.</summary>
     internal ValueTask<bool> CommitCompletionAsync(Transaction completion, CancellationToken cancellationToken)
     {
-        bool freesSpace = completion.PutBytesMax < _keyLayout.Items.Key(Id).Length + Value.Length;
+        // The completion of an item in a group replaces its ticket, and also deletes the successor's key in the backlog.
+        bool freesSpace = completion.PutBytesMax < ((QueueItemIdCodec.HasGroup(Id) ? 3 : 1) * _keyLayout.Items.Key(Id).Length) + Value.Length;
         return EndClaimAsync(
             completion, freesSpace ? ReservedSpaceAccessReason.FreesSpace : ReservedSpaceAccessReason.CleanupStep, cancellationToken);
     }
@@ -128,6 +159,15 @@ public sealed class QueueItem : Hold
 
     private protected override async ValueTask<ReleaseOutcome> EndHoldAsync(bool needsOutcome) =>
         (await _resolver.ReleaseAsync(_claimedItem, new DeliveryAttemptRecord(Attempt, null, EndedWithoutReason: true)).InPlace()).Outcome;
+
+    // The caller's next take should find the group's next item in its place, even if the watch is behind.
+    private async ValueTask<bool> CompleteAndAnnounceAsync(Transaction completion, CancellationToken cancellationToken)
+    {
+        bool isCompleted = await CommitCompletionAsync(completion, cancellationToken).InPlace();
+        if (isCompleted && QueueItemIdCodec.HasGroup(Id))
+            _resolver.OnReady(Successor?.Id ?? Id);
+        return isCompleted;
+    }
 
     // The conditions are merged instead of nested, because nesting would reduce the caller's share of TransactionOperationsMax.
     private Transaction WhileHeld(IReadOnlyList<Compare> conditions, Operation[] writes) =>

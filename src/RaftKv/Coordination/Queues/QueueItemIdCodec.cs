@@ -5,12 +5,15 @@ namespace RaftKv.Coordination;
 
 /// <summary>
 /// The last part of an item's keys: a store revision in 19 digits, 16 hexadecimal digits that make it unique, and the time at which the item was
-/// first due. Earlier releases wrote no time. The first two parts form a number, the item's position in the queue.
+/// first due. Earlier releases wrote no time. The ID of an item in a group ends with the escaped group, so releases without groups ignore it.
 /// </summary>
 internal static partial class QueueItemIdCodec
 {
     private const int RevisionLength = 19;
     private const int LengthWithoutDueTime = RevisionLength + 1 + 16;
+    private const int DueTimeLength = 14;
+    private const int LengthWithoutGroup = LengthWithoutDueTime + 1 + DueTimeLength;
+    private const int GroupBytesMax = 128;
 
     // The time is clamped to 14 digits, so that a wrong clock cannot produce an invalid ID.
     public const long DueTimeMillisMax = 99_999_999_999_999;
@@ -30,8 +33,40 @@ internal static partial class QueueItemIdCodec
 
     public static DateTimeOffset? DueTimeOf(string id) => id.Length == LengthWithoutDueTime
         ? null
-        : DateTimeOffset.FromUnixTimeMilliseconds(long.Parse(id.AsSpan(LengthWithoutDueTime + 1), CultureInfo.InvariantCulture));
+        : DateTimeOffset.FromUnixTimeMilliseconds(long.Parse(id.AsSpan(LengthWithoutDueTime + 1, DueTimeLength), CultureInfo.InvariantCulture));
 
-    [GeneratedRegex(@"\A[0-9]{19}-[0-9a-f]{16}(-[0-9]{14})?\z")]
+    /// <summary>The revision with which an ID begins. For any other text, it is at most the revision of each ID that sorts after the text.</summary>
+    public static long RevisionOf(string id)
+    {
+        (long revision, bool isNumber) = (0, true);
+        for (int i = 0; i < RevisionLength; i++)
+        {
+            isNumber = isNumber && i < id.Length && char.IsAsciiDigit(id[i]);
+            revision = (10 * revision) + (isNumber ? id[i] - '0' : 0);
+        }
+        return revision;
+    }
+
+    /// <summary>Returns a group's name as IDs and keys contain it. It has no slash, and no dot, which would begin the ending of a note.</summary>
+    /// <exception cref="ArgumentException">The name is empty or too long.</exception>
+    public static string EscapeGroup(string group) => KeyRange.ToUtf8(group).Length is var length and (0 or > GroupBytesMax)
+        ? throw new ArgumentException(
+            $"The group has {length} bytes in UTF-8, but must have 1 to {GroupBytesMax}. For an item without a group, pass null.", nameof(group))
+        : Uri.EscapeDataString(group).Replace(".", "%2E", StringComparison.Ordinal);
+
+    public static string WithGroup(string id, string escapedGroup) => $"{id}-{escapedGroup}";
+
+    public static string WithoutGroup(string id) => id[..LengthWithoutGroup];
+
+    public static bool HasGroup(string id) => id.Length > LengthWithoutGroup;
+
+    public static string EscapedGroupOf(string id) => id[(LengthWithoutGroup + 1)..];
+
+    public static string? GroupOf(string id) => HasGroup(id) ? Uri.UnescapeDataString(EscapedGroupOf(id)) : null;
+
+    /// <summary>Returns an ID in the same group that no item has, and that sorts right after the given one.</summary>
+    public static string NeighborOf(string id) => WithGroup(Create(SortPositionOf(id), DueTimeOf(id)!.Value.AddMilliseconds(1)), EscapedGroupOf(id));
+
+    [GeneratedRegex(@"\A[0-9]{19}-[0-9a-f]{16}(-[0-9]{14}(-[0-9A-Za-z_~%-]+)?)?\z")]
     private static partial Regex Pattern();
 }

@@ -1,7 +1,7 @@
 namespace RaftKv.Coordination;
 
 /// <summary>Creates item IDs that sort after those of all stored items, and after all earlier ones of this process.</summary>
-/// <remarks>The store's revision orders the items of different producers, so they need no shared counter and never conflict.</remarks>
+/// <remarks>An item is committed after the revision in its ID. So a reader that goes by IDs knows when it has seen all earlier commits.</remarks>
 internal sealed class QueueItemIdGenerator(IKeyValueStore store)
 {
     // Random steps keep the IDs of one revision far enough apart for a bisection to separate them quickly.

@@ -19,6 +19,9 @@ public sealed class QueueItemInfo
     /// <summary>The item's state.</summary>
     public QueueItemState State => _claim.State;
 
+    /// <inheritdoc cref="QueueItem.Group"/>
+    public string? Group => QueueItemIdCodec.GroupOf(Id);
+
     /// <summary>The value that was enqueued.</summary>
     public ReadOnlyMemory<byte> Value { get; }
 

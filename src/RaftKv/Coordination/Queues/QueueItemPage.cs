@@ -5,7 +5,7 @@ public sealed class QueueItemPage
 {
     internal QueueItemPage(IReadOnlyList<QueueItemInfo> items, string? next) => (Items, Next) = (items, next);
 
-    /// <summary>The items, in the order in which they were enqueued.</summary>
+    /// <summary>The items, in the order of their IDs.</summary>
     public IReadOnlyList<QueueItemInfo> Items { get; }
 
     /// <summary>The value to pass as <c>after</c> for the next page, or null if this is the last page.</summary>

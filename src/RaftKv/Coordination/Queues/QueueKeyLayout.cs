@@ -6,12 +6,15 @@ namespace RaftKv.Coordination;
 /// <summary>The keys of one queue (docs/format.md).</summary>
 /// <remarks>
 /// An item is ready unless it has a claim. A claim has a consumer's lease while the item is being processed, a time to live while the item is
-/// delayed, and no expiry while the item is a dead letter. Consumers of earlier releases know only items and claims, and so respect all three states.
+/// delayed, and no expiry while the item is a dead letter. Of a group, only the first item is among the items (<see cref="GroupKeyLayout"/>).
 /// </remarks>
 internal sealed class QueueKeyLayout
 {
     /// <summary>The note that keeps an item from being delivered before the date in its ID, even if its claim has expired.</summary>
     public const string DueDateKeySuffix = ".date";
+
+    /// <summary>The note with an item's index in its transaction (<see cref="QueuePosition"/>), unless that is 0.</summary>
+    public const string IndexKeySuffix = ".index";
 
     /// <summary>The note with the producer's trace context.</summary>
     public const string TraceContextKeySuffix = ".trace";
@@ -37,11 +40,13 @@ internal sealed class QueueKeyLayout
     public KeyFolder Claims { get; }
 
     /// <summary>The <see cref="DeliveryAttemptRecord"/> of each item that was delivered and is not a dead letter.</summary>
-    /// <remarks>An item's notes are here too, under its ID and an ending. Earlier releases ignore them, and one range deletes them all.</remarks>
+    /// <remarks>An item's notes are here too, under its ID and an ending, so that one range deletes them all.</remarks>
     public KeyFolder Attempts { get; }
 
     /// <summary>The final <see cref="DeliveryAttemptRecord"/> of each dead letter.</summary>
     public KeyFolder DeadLetters { get; }
+
+    public GroupKeyLayout Groups => field ??= new GroupKeyLayout(QueueName, Items);
 
     /// <summary>A key for each replica that has a hosted handler, whether it is busy or not.</summary>
     public KeyFolder HandlerPresenceKeys => field ??= new KeyFolder($"{QueueName}/queue-consumers/handlers/");
@@ -61,13 +66,10 @@ internal sealed class QueueKeyLayout
     /// <summary>The items and the claims. The consumers' keys and the pause key sort between them, so one watch covers all.</summary>
     public KeyRange WatchedRange => KeyRange.Between(Items.AllKeys.Start, Claims.AllKeys.End!.Value);
 
-    /// <summary>The waiting consumers of earlier releases.</summary>
-    public KeyRange LegacyConsumersRange => KeyRange.Prefix($"{QueueName}/takers/");
-
     /// <summary>Removes the ending of a note, which leaves the item's ID.</summary>
     public static string ItemIdOf(string idWithSuffix) =>
         idWithSuffix.LastIndexOf('.') is > 0 and var dotIndex
-            && idWithSuffix.AsSpan(dotIndex) is DueDateKeySuffix or TraceContextKeySuffix or UnreadableByHandlersKeySuffix
+            && idWithSuffix.AsSpan(dotIndex) is DueDateKeySuffix or IndexKeySuffix or TraceContextKeySuffix or UnreadableByHandlersKeySuffix
             && QueueItemIdCodec.IsValid(idWithSuffix[..dotIndex])
             ? idWithSuffix[..dotIndex]
             : idWithSuffix;
@@ -117,9 +119,17 @@ internal sealed class QueueKeyLayout
 
     public Operation DeleteAttemptRecordsOperation(string id) => Operation.Delete(AttemptRecordRange(id));
 
+    /// <summary>The folder with an item's value. The item exists as long as its key in that folder.</summary>
+    public KeyFolder ValuesOf(string id) => QueueItemIdCodec.HasGroup(id) ? Groups.Values : Items;
+
+    public byte[] TraceContextKey(string id) => QueueItemIdCodec.HasGroup(id) ? Groups.Traces.Key(id) : Attempts.Key(id + TraceContextKeySuffix);
+
     /// <summary>Deletes every key of an item.</summary>
     public Operation[] OperationsToRemoveItem(string id) =>
-        [Items.CreateDeleteOperation(id), Claims.CreateDeleteOperation(id), DeleteAttemptRecordsOperation(id), DeadLetters.CreateDeleteOperation(id)];
+        [.. QueueItemIdCodec.HasGroup(id) ? Groups.OperationsToCancel(id) : [Items.CreateDeleteOperation(id)], .. OperationsToRemoveRecords(id)];
+
+    public Operation[] OperationsToRemoveRecords(string id) =>
+        [Claims.CreateDeleteOperation(id), DeleteAttemptRecordsOperation(id), DeadLetters.CreateDeleteOperation(id)];
 
     /// <summary>A key prefix that is followed by item IDs.</summary>
     /// <remarks>Key suffixes are decoded as Latin-1, which preserves the bytes and the order even of the application's own keys.</remarks>
@@ -130,6 +140,8 @@ internal sealed class QueueKeyLayout
         public const string IdRangeEnd = "001";
 
         private readonly byte[] _prefix = KeyRange.ToUtf8(prefix);
+
+        public ReadOnlySpan<byte> Prefix => _prefix;
 
         public KeyRange AllKeys => Between(IdRangeStart, IdRangeEnd);
 

@@ -1,3 +1,4 @@
+using System.Text;
 using RaftKv.Calls;
 using RaftKv.Node.Limits;
 using RaftKv.Transactions;
@@ -9,7 +10,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
 {
     private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
 
-    // A claim for a date outlasts the date, so that a consumer of an earlier release is not early if the producer's clock is slightly ahead.
+    // A claim for a date outlasts the date, so that the item is still listed as delayed if the producer's clock is slightly ahead.
     private static readonly TimeSpan ClockSkewMargin = TimeSpan.FromSeconds(5);
 
     private static long _lastPlaceholderId;
@@ -21,7 +22,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         keyLayout, static layout => new WriteKeys().Add(
             ((QueueKeyLayout)layout).Items.SingleKeyRange($"{Interlocked.Increment(ref _lastPlaceholderId):x}")));
 
-    public async ValueTask<string> SendAsync(ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
+    public async ValueTask<string> SendAsync(ReadOnlyMemory<byte> value, QueueDueTime? dueTime, string? group, CancellationToken cancellationToken)
     {
         using GuardedActivity? span = QueueTracing.StartSendSpan(keyLayout.QueueName);
         try
@@ -33,7 +34,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
             ticket?.ShareWithLaterSteps();
             StoreCallDeadline deadline = queues?.Timeout.DeadlineOf(ticket!) ?? default;
             (string id, Operation[] writes) = await deadline.WithDeadline(
-                BuildWritesAsync(value, dueTime, span, isCommittedLater: false, cancellationToken), WriteOutcome.NotApplied).InPlace();
+                BuildWritesAsync(value, dueTime, group, span, isCommittedLater: false, cancellationToken), WriteOutcome.NotApplied).InPlace();
             // The trace context is added here, so that it also passes through a decorator that rewrites keys.
             if (span is not null)
                 await CommitExtensions.NullIfResponseLostAsync(
@@ -52,27 +53,32 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
     }
 
     public async ValueTask<string> AddToTransactionAsync(
-        OptimisticTransaction transaction, ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
+        OptimisticTransaction transaction, ReadOnlyMemory<byte> value, QueueDueTime? dueTime, string? group, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         using GuardedActivity? span = QueueTracing.StartCreateSpan(keyLayout.QueueName);
-        (string id, Operation[] writes) = await BuildWritesAsync(value, dueTime, span, isCommittedLater: true, cancellationToken).InPlace();
-        foreach (PutOperation put in writes.Cast<PutOperation>())
-            transaction.BufferPreparedPut(put);
+        (string id, Operation[] writes) =
+            await BuildWritesAsync(value.ToArray(), dueTime, group, span, isCommittedLater: true, cancellationToken).InPlace();
+        // The transaction writes in key order, so this key keeps the items in the order of the calls.
+        transaction.BufferPrepared(keyLayout.Items.KeyText(id), writes[0]);
+        foreach (PutOperation put in writes.Skip(1).Cast<PutOperation>())
+            transaction.BufferPrepared(Encoding.UTF8.GetString(put.Key.Span), put);
         return id;
     }
 
     public async ValueTask<(string Id, Operation Operation)> PrepareAsync(
-        ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
+        ReadOnlyMemory<byte> value, QueueDueTime? dueTime, string? group, CancellationToken cancellationToken)
     {
         using GuardedActivity? span = QueueTracing.StartCreateSpan(keyLayout.QueueName);
-        (string id, Operation[] writes) = await BuildWritesAsync(value, dueTime, span, isCommittedLater: true, cancellationToken).InPlace();
+        (string id, Operation[] writes) = await BuildWritesAsync(value, dueTime, group, span, isCommittedLater: true, cancellationToken).InPlace();
         return (id, writes is [var singleWrite] ? singleWrite : Operation.Nested(Transaction.Always(writes)));
     }
 
     private async Task<(string Id, Operation[] Writes)> BuildWritesAsync(
-        ReadOnlyMemory<byte> value, QueueDueTime? dueTime, GuardedActivity? span, bool isCommittedLater, CancellationToken cancellationToken)
+        ReadOnlyMemory<byte> value, QueueDueTime? dueTime, string? group, GuardedActivity? span, bool isCommittedLater,
+        CancellationToken cancellationToken)
     {
+        string? escapedGroup = group is null ? null : QueueItemIdCodec.EscapeGroup(group);
         TimeSpan delay = dueTime?.Date - context.Now is { Ticks: > 0 } untilDue ? untilDue : dueTime?.Delay ?? TimeSpan.Zero;
         QueueKeyLayout.ValidateDelay(delay);
         // Any key gives the revision. This one is within the prefix that the producer needs permission for.
@@ -80,14 +86,14 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         DateTimeOffset now = context.Now;
         // A date is rounded up to a whole millisecond.
         string id = context.IdGenerator.NextId(revisionProbe.Revision, dueTime?.Date?.AddTicks(TimeSpan.TicksPerMillisecond - 1) ?? now + delay);
+        if (escapedGroup is not null)
+            id = QueueItemIdCodec.WithGroup(id, escapedGroup);
         Operation[] delayWrites = dueTime?.Date is not null
             ? DelayUntilDateOperations(id, now, delay)
             : delay > TimeSpan.Zero ? [keyLayout.OperationToDelayItem(id, now, delay, isCommittedLater)] : [];
         span?.SetTag(QueueTracing.MessageIdTag, id);
-        Operation? tracePut = span is null
-            ? null
-            : Operation.Put(keyLayout.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), QueueTracing.EncodeTraceContext(span.Activity));
-        return (id, [new PutOperation(keyLayout.Items.Key(id), value, PutOptions.Default) { OptionalPut = tracePut }, .. delayWrites]);
+        Operation? tracePut = span is null ? null : Operation.Put(keyLayout.TraceContextKey(id), QueueTracing.EncodeTraceContext(span.Activity));
+        return (id, [new PreparedQueueItem(keyLayout, id, value, tracePut).ToOperation(), .. delayWrites]);
     }
 
     private Operation[] DelayUntilDateOperations(string id, DateTimeOffset now, TimeSpan delay) =>

@@ -6,7 +6,7 @@ public sealed class QueueStatus
     internal QueueStatus(long depth, long ready, long deadLetters, TimeSpan? oldestAge) =>
         (Depth, Ready, DeadLetters, OldestAge) = (depth, ready, deadLetters, oldestAge);
 
-    /// <summary>The number of items that are ready, being processed or delayed. It excludes dead letters.</summary>
+    /// <summary>The number of items that are ready, being processed, delayed or waiting in a group. It excludes dead letters.</summary>
     public long Depth { get; }
 
     /// <summary>The number of items that a consumer could take now.</summary>
@@ -22,10 +22,20 @@ public sealed class QueueStatus
     /// <summary>Whether <see cref="Queues.PauseAsync"/> has stopped the deliveries.</summary>
     public bool IsPaused { get; internal init; }
 
+    /// <summary>The number of items that wait behind the first item of their group.</summary>
+    public long WaitingInGroups { get; internal init; }
+
+    /// <summary>The number of groups whose first item has failed, and is retried or a dead letter.</summary>
+    public long BlockedGroupCount { get; internal init; }
+
+    /// <summary>The blocked groups with the oldest items, at most 100. <see cref="Queues.ListItemsAsync"/> lists all items that block.</summary>
+    public IReadOnlyList<BlockedGroup> BlockedGroups { get; internal init; } = [];
+
     /// <summary>The revision at which the items were counted.</summary>
     internal long Revision { get; init; }
 
-    /// <summary>Returns all four figures as text, for logs.</summary>
+    /// <summary>Returns the main figures as text, for logs.</summary>
     public override string ToString() =>
-        $"Depth = {Depth}, Ready = {Ready}, DeadLetters = {DeadLetters}, OldestAge = {OldestAge?.ToString() ?? "unknown"}";
+        $"Depth = {Depth}, Ready = {Ready}, DeadLetters = {DeadLetters}, OldestAge = {OldestAge?.ToString() ?? "unknown"}"
+        + (BlockedGroupCount > 0 ? $", BlockedGroupCount = {BlockedGroupCount}" : "");
 }

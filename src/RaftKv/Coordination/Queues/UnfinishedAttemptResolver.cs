@@ -39,6 +39,8 @@ internal sealed class UnfinishedAttemptResolver(
 
         async ValueTask<bool> CommitDeletionAsync(Transaction deletion)
         {
+            if (item.Ticket is not null)
+                deletion = deletion.Then(Operation.Delete(keyLayout.Groups.RunningKeyOf(item.Id)));
             try
             {
                 Transaction release = deletion.Then([keyLayout.OperationToStoreAttempts(item.Id, record), .. extraWrites]);
@@ -110,6 +112,8 @@ internal sealed class UnfinishedAttemptResolver(
             Transaction correction = Transaction
                 .When([.. keys.Zip(pairs, static (key, pair) => Compare.ModRevision(key).Equal(pair?.ModRevision ?? 0))])
                 .Then(Operation.Delete(keys[0]), keyLayout.OperationToStoreAttempts(id, record), Operation.Delete(keys[2]));
+            if (item.Ticket is not null && (isDead || record.Count == 0))
+                correction = correction.Then(keyLayout.Groups.Blockers.CreateDeleteOperation(id));
             if (await context.Store.TryCommitAsync(correction).InPlace() is null or { Succeeded: true })
             {
                 onReady(id);

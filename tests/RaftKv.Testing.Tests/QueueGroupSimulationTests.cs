@@ -1,0 +1,18 @@
+using RaftKv.Simulator;
+
+namespace RaftKv.Testing.Tests;
+
+/// <summary>Few random scenarios have queue groups, so this selects the first ones.</summary>
+[Long]
+public sealed class QueueGroupSimulationTests
+{
+    [Fact]
+    public void The_first_scenarios_with_groups_keep_their_order() => Assert.All(
+        Enumerable.Range(1, 1000).Select(static seed => StoreSimulation.Draw((ulong)seed))
+            .Where(static scenario => StoreSimulation.HasWorkload(scenario, "queue-groups")).Take(8),
+        static scenario =>
+        {
+            TestContext.Current.TestOutputHelper?.WriteLine($"Seed {scenario.Seed}");
+            Assert.Null(StoreSimulation.Runner.Run(scenario).Failure);
+        });
+}
