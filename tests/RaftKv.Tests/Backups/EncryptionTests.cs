@@ -166,11 +166,8 @@ public sealed class EncryptionTests : IAsyncDisposable
     public async Task A_member_with_a_key_reports_the_plain_files_of_a_leader_without_one()
     {
         Requires.BackupEncryption();
-        KeyValueStore store = await OpenAsync(null, null);
-        await Site.SavedAsync(store);
-        await Site.PutAsync(store, "key");
-        await Site.SavedAsync(store);
-        BackupState state = BackupState.Decode((await store.Records.GetAsync(BackupState.RecordName))!.Value.ToArray());
+        await SaveAsync(null, null, "plain");
+        BackupState state = new() { LastChangeFile = BackupFileName.Parse(Path.GetFileName(_site.Files("*.full").First())) };
 
         Assert.Null(BackupEncryptionKeyValidator.FindMismatch(state, BackupKeyRing.None));
         string? mismatch = BackupEncryptionKeyValidator.FindMismatch(state, new BackupKeyRing(New, null));
