@@ -29,7 +29,7 @@ public sealed class MixedReadTests
 
         foreach (HostedServer leader in servers)
         {
-            await Until.True(() => TryMakeLeaderAsync(servers, leader), $"{leader.Host.Name} leads");
+            await leader.BecomeLeaderAsync(servers);
             HostedServer[] followers = [.. servers.Where(server => server != leader)];
             // The remaining follower of this build's leader is first of the same build, and then of the release.
             HostedServer first = followers[leader == servers[1] ? 0 : 1];
@@ -45,17 +45,6 @@ public sealed class MixedReadTests
 
         LinearizabilityVerdict<RegisterCall, string> verdict = LinearizabilityChecker.Check(new Registers(), _calls);
         Assert.True(verdict.Outcome == LinearizabilityOutcome.Linearizable, verdict.ToString());
-    }
-
-    private static async Task<bool> TryMakeLeaderAsync(HostedServer[] servers, HostedServer target)
-    {
-        HostedServer leader = (await HostedServer.LeaderFirstAsync(servers))[0];
-        if (leader != target && await target.TryCallAsync("maintenance/status", new { }, RequestTime) is { } status)
-        {
-            string? id = status.GetProperty("header").GetProperty("member_id").GetString();
-            await leader.TryCallAsync("maintenance/transfer-leadership", new { targetID = id }, RequestTime);
-        }
-        return leader == target;
     }
 
     // All servers get reads, until each member of the quorum has served a number of writes, each followed by a read on the next member.

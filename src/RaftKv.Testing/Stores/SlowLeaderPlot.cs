@@ -25,4 +25,7 @@ internal enum SlowLeaderPlot
     SnapshotTransfer,
     FollowerWithHangingDisk,
     OverloadWithWitness,
+
+    // The witness takes the follower's place in the commits, so only the leader has them all.
+    WitnessAndNarrowSeparateLinks,
 }

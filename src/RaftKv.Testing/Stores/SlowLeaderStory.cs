@@ -27,6 +27,7 @@ internal sealed class SlowLeaderStory
 
     private readonly SplittableRandom _random;
     private readonly SimulatedCluster _cluster;
+    private readonly Dictionary<SimulatedNode, KeyValueStore> _stores;
     private readonly SimulatedNode[] _followers;
     private readonly KeyValueStore[] _writers;
     private readonly LockHandle[] _locks;
@@ -41,7 +42,7 @@ internal sealed class SlowLeaderStory
     private SlowLeaderStory(SlowLeaderPlot plot, SplittableRandom random)
     {
         _random = random;
-        bool hasWitness = plot is SlowLeaderPlot.Witness or SlowLeaderPlot.OverloadWithWitness;
+        bool hasWitness = plot is SlowLeaderPlot.Witness or SlowLeaderPlot.OverloadWithWitness or SlowLeaderPlot.WitnessAndNarrowSeparateLinks;
         _cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = random.NextUInt64(),
@@ -54,13 +55,13 @@ internal sealed class SlowLeaderStory
         // Like TCP, the connections keep the order and drop nothing.
         Links.QueueMicrosMax = long.MaxValue;
         _cluster.Network.Faults = new() { DelayMicrosMin = 500, DelayMicrosMax = 500 };
-        Dictionary<SimulatedNode, KeyValueStore> stores = _cluster.Nodes.ToDictionary(static node => node, static node => node.OpenStore());
-        _cluster.RunUntil(() => stores.Keys.All(static node => node.Requests!.Status.ActiveFormat == NewestFormat));
+        _stores = _cluster.Nodes.ToDictionary(static node => node, static node => node.OpenStore());
+        _cluster.RunUntil(() => _stores.Keys.All(static node => node.Requests!.Status.ActiveFormat == NewestFormat));
         _leader = _cluster.Leader!;
-        _followers = [.. stores.Keys.Where(node => node != _leader)];
+        _followers = [.. _stores.Keys.Where(node => node != _leader)];
         if (hasWitness)
             AddWitness();
-        _writers = [.. _followers.Select(node => stores[node])];
+        _writers = [.. _followers.Select(node => _stores[node])];
         LockOptions lockOptions = new() { TimeToLive = TimeSpan.FromSeconds(10) };
         _locks = [.. _writers.Select((store, i) => _cluster.Await(store.Locks.AcquireAsync($"lock/{i}", lockOptions)))];
         _value = new byte[plot switch
@@ -78,8 +79,8 @@ internal sealed class SlowLeaderStory
 
     private long ElectionCount => _cluster.Nodes.Max(static node => node.Driver!.Term.Value) - _firstTerm.Value;
 
-    /// <summary>Runs the plot with the seed's remainder. Returns the violation, or null.</summary>
-    public static string? Run(ulong seed) => Run((SlowLeaderPlot)(seed % (ulong)Enum.GetValues<SlowLeaderPlot>().Length), seed);
+    /// <summary>Runs one of the plots that decide on a handover, chosen by the seed's remainder. Returns the violation, or null.</summary>
+    public static string? Run(ulong seed) => Run((SlowLeaderPlot)(seed % (ulong)SlowLeaderPlot.WitnessAndNarrowSeparateLinks), seed);
 
     /// <summary>Returns the violation, or null.</summary>
     public static string? Run(SlowLeaderPlot plot, ulong seed)
@@ -118,6 +119,11 @@ internal sealed class SlowLeaderStory
             case SlowLeaderPlot.NarrowSeparateLinks:
                 Links.SetLimit(_leader.Id, _random.Range(20_000, (int)Megabit));
                 RequireService();
+                break;
+            case SlowLeaderPlot.WitnessAndNarrowSeparateLinks:
+                Links.SetLimit(_leader.Id, _random.Range(20_000, (int)Megabit));
+                WriteForSeconds(ServesWithinSeconds);
+                RequireLeaderToServeItsOwnWrites();
                 break;
             case SlowLeaderPlot.ManyGroups:
                 NarrowUplinkAndRequireService(_leader, Megabit);
@@ -233,6 +239,13 @@ internal sealed class SlowLeaderStory
         }
         // The first successor can lose to a voter that has meanwhile received more entries.
         SimulationException.ThrowUnless(ElectionCount <= 2, $"The handover has taken {ElectionCount} elections.");
+    }
+
+    private void RequireLeaderToServeItsOwnWrites()
+    {
+        _writers[0] = _stores[_cluster.Leader!];
+        SimulationException.ThrowUnless(
+            2 * WriteForSeconds(ServesForSeconds) >= ServesForSeconds * _writesPerSecond, "The leader and the witness do not serve half of the load.");
     }
 
     private void AddWitness()

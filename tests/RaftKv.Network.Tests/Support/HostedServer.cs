@@ -54,6 +54,20 @@ internal sealed class HostedServer(TestNetwork network, TestHost host, string[] 
         return [.. servers.OrderBy(server => server != servers[at % servers.Length])];
     }
 
+    public Task BecomeLeaderAsync(HostedServer[] servers) => Until.True(
+        async () =>
+        {
+            TimeSpan time = TimeSpan.FromSeconds(2);
+            HostedServer leader = (await LeaderFirstAsync(servers))[0];
+            if (leader != this && await TryCallAsync("maintenance/status", new { }, time) is { } status)
+            {
+                string? id = status.GetProperty("header").GetProperty("member_id").GetString();
+                await leader.TryCallAsync("maintenance/transfer-leadership", new { targetID = id }, time);
+            }
+            return leader == this;
+        },
+        $"{host.Name} leads");
+
     /// <summary>Waits until it takes a write.</summary>
     public Task ServesAsync() => Until.True(() => TryPutAsync("probe", [1], RequestTime), $"{host.Name} serves");
 

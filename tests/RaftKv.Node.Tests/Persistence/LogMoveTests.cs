@@ -41,7 +41,7 @@ public sealed class LogMoveTests
     [InlineData(3)]
     [InlineData(100, Traits = ["Category", "Long"])]
     public void Interrupted_restores_and_moves_lose_no_write_in_the_simulator(int seeds) =>
-        Assert.Equal("", string.Join('\n', Enumerable.Range(1, seeds).Select(static seed => LogMoveStory.Run((ulong)seed)).OfType<string>()));
+        Assert.Empty(Enumerable.Range(0, seeds).Select(static round => LogMoveStory.Run(Seeds.First + (ulong)round)).OfType<string>());
 
     private static void Use(SimulatedDisk disk, bool isOutside, Action<WriteAheadLog> use)
     {

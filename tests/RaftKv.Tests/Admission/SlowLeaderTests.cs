@@ -20,6 +20,7 @@ public sealed class SlowLeaderTests
     [InlineData(nameof(SlowLeaderPlot.FiveVoters))]
     [InlineData(nameof(SlowLeaderPlot.ManyGroups))]
     [InlineData(nameof(SlowLeaderPlot.Witness))]
+    [InlineData(nameof(SlowLeaderPlot.WitnessAndNarrowSeparateLinks))]
     [InlineData(nameof(SlowLeaderPlot.NarrowSuccessor))]
     [InlineData(nameof(SlowLeaderPlot.NarrowMemberIsElected))]
     public void A_quorum_with_good_links_and_disks_serves_within_a_bound(string plot) => AssertHolds(plot);

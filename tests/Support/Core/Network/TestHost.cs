@@ -55,12 +55,12 @@ internal sealed class TestHost : IDisposable
     }
 
     /// <summary>Slows down what is sent to it. What would have to wait for more than a fifth of a second is dropped.</summary>
-    public void LimitRate(int bytesPerSecond)
-    {
-        Namespaces.Require("tc");
-        string? refusal = _switch.TryRun($"tc qdisc replace dev {Port} root tbf rate {8L * bytesPerSecond}bit burst 4kb latency 200ms");
-        Assert.SkipWhen(refusal is not null, $"This system cannot slow down a link: {refusal}");
-    }
+    public void LimitRate(int bytesPerSecond) => LimitRate(_switch, Port, bytesPerSecond);
+
+    /// <summary>Slows down what it sends, as <see cref="LimitRate(int)"/> does for what it receives.</summary>
+    public void LimitUplink(int bytesPerSecond) => LimitRate(_own, "eth0", bytesPerSecond);
+
+    public void RestoreUplink() => _own.Run("tc qdisc delete dev eth0 root");
 
     /// <summary>Switches it off for good: nobody is told. Its name stays as it is.</summary>
     public void Dispose()
@@ -94,4 +94,11 @@ internal sealed class TestHost : IDisposable
     }
 
     private string AddAddresses() => $"ip address add {Address}/24 dev eth0\nip address add {AddressV6}/64 dev eth0 nodad";
+
+    private static void LimitRate(Namespaces sender, string device, int bytesPerSecond)
+    {
+        Namespaces.Require("tc");
+        string? refusal = sender.TryRun($"tc qdisc replace dev {device} root tbf rate {8L * bytesPerSecond}bit burst 4kb latency 200ms");
+        Assert.SkipWhen(refusal is not null, $"This system cannot slow down a link: {refusal}");
+    }
 }
