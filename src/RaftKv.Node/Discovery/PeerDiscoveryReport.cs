@@ -59,7 +59,7 @@ internal sealed record PeerDiscoveryReport
     /// <summary>The node's zone, or null. Like the ordinal, it is sent only together with <see cref="DiscoveryInfo"/>.</summary>
     public string? Zone { get; init; }
 
-    /// <inheritdoc cref="Driver.DriverAutopilotOptions.PodOrdinal"/>
+    /// <inheritdoc cref="Driver.NodeDriverOptions.PodOrdinal"/>
     public int? PodOrdinal { get; init; }
 
     /// <summary>The node's committed voters, or null. It is sent only together with <see cref="DiscoveryInfo"/>.</summary>

@@ -23,7 +23,7 @@ internal sealed class PeerFinderOptions
 
     public string? Zone { get; init; }
 
-    /// <inheritdoc cref="Driver.DriverAutopilotOptions.PodOrdinal"/>
+    /// <inheritdoc cref="Driver.NodeDriverOptions.PodOrdinal"/>
     public int? PodOrdinal { get; init; }
 
     public required LogFormatRange SupportedFormats { get; init; }

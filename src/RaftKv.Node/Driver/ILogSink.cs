@@ -65,4 +65,7 @@ internal interface ILogSink
     /// <summary>Discards the log and starts a new one under a new incarnation. Responds with <see cref="RepairDoneInput"/>.</summary>
     /// <param name="machine">The last command that is durable in the state machine. The new log continues from it.</param>
     void BeginAnew(LogPosition machine);
+
+    /// <summary>Runs <see cref="Persistence.EntryRepair.SetAside"/> after all earlier work. Responds with <see cref="RepairDoneInput"/>.</summary>
+    void SetLogAndStateAside();
 }

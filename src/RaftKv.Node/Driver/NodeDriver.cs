@@ -20,10 +20,18 @@ internal sealed class NodeDriver
     private readonly RaftCore _core;
     private readonly DriverState _state;
     private readonly DriverContext _context;
-    private readonly DriverComponents _components;
-    private readonly MemberStopCoordinator _stopCoordinator;
-    private readonly RepairCoordinator _repairCoordinator;
+    private readonly MembershipManager _membership;
+    private readonly StartupElectionTrigger _startupElection;
+    private readonly SnapshotAndRetentionCoordinator _snapshots;
+    private readonly StateDivergenceDetector _divergence;
+    private readonly PendingNodeRequests _requests;
+    private readonly AvailabilityWarningTracker _warnings;
+    private readonly MemberAutopilot _autopilot;
+    private readonly ClusterShutdownCoordinator _shutdown;
     private readonly FormerWitnessCoordinator _formerWitness;
+    private readonly ServingExecutor _executor;
+    private readonly ServingMonitor _monitor;
+    private readonly MemberStopCoordinator _stopCoordinator;
     private readonly RaftReadyDispatcher _readyDispatcher;
     private readonly ReadinessTracker _readiness;
     private readonly SplitBrainCoordinator? _splitBrain;
@@ -34,79 +42,83 @@ internal sealed class NodeDriver
     // Reported at the next tick, to avoid a loop: the core reacts with a message, which a full queue would drop and report again immediately.
     private readonly SortedSet<NodeId> _unreachablePeers = [];
 
-    /// <summary>Connects a core to its log, state machine, transport and observer.</summary>
+    /// <summary>Connects a core to its log, state machine, transport and observer. Call <see cref="Start"/> next.</summary>
     public NodeDriver(
         NodeDriverOptions options, RaftCore core, ILogSink log, IApplySink machine, ITransport transport, INodeObserver observer)
     {
-        ArgumentNullException.ThrowIfNull(options);
         RaftStatus initialStatus = core.Status;
         (_core, _state) = (core, new DriverState(initialStatus));
         _context = new DriverContext(options, core, log, machine, transport, observer, _state);
-        _components = new DriverComponents(_context, initialStatus);
-        _stopCoordinator = new MemberStopCoordinator(_context, _components);
-        _repairCoordinator = new RepairCoordinator(_context, _components, _stopCoordinator);
-        _formerWitness = new FormerWitnessCoordinator(_context, _components, _stopCoordinator);
-        _readiness = new ReadinessTracker(_context, _components, _stopCoordinator, _formerWitness);
+        _membership = new MembershipManager(_context, initialStatus);
+        _startupElection = new StartupElectionTrigger(_context, core.Term);
+        _snapshots = new SnapshotAndRetentionCoordinator(_context, initialStatus);
+        _divergence = new StateDivergenceDetector(_context, initialStatus.Configuration);
+        _requests = new PendingNodeRequests(_context);
+        _warnings = new AvailabilityWarningTracker(_context);
+        _autopilot = new MemberAutopilot(_context, _requests.LeadershipTransfers, _membership, _warnings);
+        _shutdown = new ClusterShutdownCoordinator(_context, _membership, _requests);
+        _formerWitness = new FormerWitnessCoordinator(_context, _membership, _requests.CatchUpTracker, _autopilot);
+        _splitBrain = options.SplitBrain is { } records ? new SplitBrainCoordinator(_context, _membership, records) : null;
+        _executor = new ServingExecutor(_context, _requests, _membership, _snapshots, _divergence, _splitBrain, _formerWitness);
+        _monitor = new ServingMonitor(_context, _executor, _splitBrain, _divergence, _snapshots, _formerWitness);
+        _stopCoordinator = new MemberStopCoordinator(_context, _executor, _requests, _membership, _autopilot, _shutdown);
+        _readiness = new ReadinessTracker(_context, _monitor, _executor, _membership, _requests.CatchUpTracker, _autopilot);
         _inFlightReadies = transport.KeepsMessages ? null : new InFlightReadyTracker(core);
-        _splitBrain = options.Integrity.SplitBrain is { } records
-            ? new SplitBrainCoordinator(_context, _components, _stopCoordinator, records)
-            : null;
-        _readyDispatcher = new RaftReadyDispatcher(_context, _components, _inFlightReadies, _stopCoordinator, _splitBrain);
-        options.MembersChanged?.Invoke(initialStatus.Configuration);
-        if (!_stopCoordinator.StopIfFormatUnsupported(initialStatus.Configuration) && !_repairCoordinator.StartIfNeeded(initialStatus.Configuration)
-            && !IsWaitingForPeers)
-            CampaignIfSoleVoter(initialStatus);
+        RaftEventDispatcher eventDispatcher = new(_context, _executor, _requests, _membership, _snapshots, _divergence);
+        _readyDispatcher =
+            new RaftReadyDispatcher(_context, _monitor, _executor, eventDispatcher, _requests, _snapshots, _inFlightReadies, _splitBrain);
     }
 
+    /// <summary>What the member may do now.</summary>
+    public ServingDecision Serving => _monitor.Decision;
+
     /// <summary>Why the driver stopped, or null while it runs. A stopped driver rejects requests and ignores all other inputs.</summary>
-    public RaftKvException? StopReason => _stopCoordinator.StopReason;
+    public RaftKvException? StopReason => _context.Lifecycle.StopReason;
 
     /// <summary>
     /// Whether the log is being repaired (<see cref="NodeDriverOptions.Damage"/>). Until that ends, the member rejects requests and takes no part in
     /// Raft.
     /// </summary>
-    public bool IsRepairing => _repairCoordinator.IsRepairingLog;
+    public bool IsRepairing => _executor.ActiveRepair is { Kind: RepairKind.Log, IsFinished: false };
 
     /// <summary>
     /// Whether the machine's state is damaged, lacks commands, or differs from the majority's. The member rejects requests until it has installed
     /// another member's state. A damaged log is repaired first.
     /// </summary>
-    public bool IsRebuilding => _repairCoordinator.IsRebuildingState || _formerWitness.IsFormerWitness;
+    public bool IsRebuilding => Serving.IsRebuilding;
 
     /// <inheritdoc cref="RaftNodeStatus.IsPartiallyRestored"/>
-    internal bool IsPartiallyRestored => _context.Options.Integrity.GetPartialRestoreReason?.Invoke() is not null;
+    public bool IsPartiallyRestored => _context.Host.PartialRestoreReason is not null;
 
     /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
-    public bool IsStateDisputed => _components.DivergenceDetector.StatesDifferWithoutMajority;
+    public bool IsStateDisputed => _divergence.StatesDifferWithoutMajority;
 
     /// <summary>
     /// Whether the log repair or state rebuild has finished. This driver then does nothing more, and a new driver with a new session continues from
     /// the repaired log and state.
     /// </summary>
-    public bool IsMended => (_repairCoordinator.IsFinished || _splitBrain is { NeedsNewDriver: true }) && StopReason is null;
+    public bool IsMended => Serving.NextAction == DriverAction.BeReplaced;
 
     /// <inheritdoc cref="SplitBrainCoordinator.QuestionsList"/>
-    internal bool QuestionsList => _splitBrain is { QuestionsList: true };
-
-    private bool IsWaitingForPeers => _splitBrain is { IsWaiting: true };
+    public bool QuestionsList => _splitBrain is { QuestionsList: true };
 
     /// <summary>Why the member is not ready, or null if it is. A ready member has caught up and has its intended role.</summary>
     public string? NotReadyReason => _readiness.GetNotReadyReason();
 
     /// <summary>The cluster's health as reported by the leader, or null without a leader's report.</summary>
-    public ClusterHealth? Health => StopReason is null && _components.ActiveRepair is null ? _components.Autopilot.Health : null;
+    public ClusterHealth? Health => StopReason is null && _executor.ActiveRepair is null ? _autopilot.Health : null;
 
     /// <inheritdoc cref="MemberStopCoordinator.HasHandedOverRoles"/>
-    internal bool HasHandedOverRoles => StopReason is not null || _stopCoordinator.HasHandedOverRoles;
+    public bool HasHandedOverRoles => StopReason is not null || _stopCoordinator.HasHandedOverRoles;
 
     /// <inheritdoc cref="ReadinessTracker.ElectionStallReason"/>
-    internal string? ElectionStallReason => _readiness.ElectionStallReason;
+    public string? ElectionStallReason => _readiness.ElectionStallReason;
 
     /// <summary>The last entry the machine has applied.</summary>
     public LogIndex Applied => _state.AppliedIndex;
 
     /// <summary>The log format that is active: that of the last configuration known to be committed here.</summary>
-    public LogFormat ActiveFormat => _components.Membership.FormatTracker.ActiveFormat;
+    public LogFormat ActiveFormat => _membership.FormatTracker.ActiveFormat;
 
     /// <summary>The known leader, if any.</summary>
     public NodeId Leader => _state.Leader;
@@ -115,7 +127,7 @@ internal sealed class NodeDriver
     public Role Role => _state.Role;
 
     /// <inheritdoc cref="NodeDriverOptions.Incarnation"/>
-    internal long Incarnation => _context.Options.Incarnation;
+    public long Incarnation => _context.Options.Incarnation;
 
     /// <summary>The current term.</summary>
     public Term Term => _core.Term;
@@ -124,13 +136,13 @@ internal sealed class NodeDriver
     public LogIndex Commit => _core.Commit;
 
     /// <summary>The number of this node's pending proposals.</summary>
-    public int PendingProposals => _components.Requests.Proposals.Count;
+    public int PendingProposals => _requests.Proposals.Count;
 
     /// <summary>Whether a proposal has used more than half of its timeout, because of overload or because no leader accepts it.</summary>
-    public bool IsBehind => _components.Requests.Proposals.IsBacklogged(_state.CurrentTick);
+    public bool IsBehind => _requests.Proposals.IsBacklogged(_state.CurrentTick);
 
     /// <summary>The number of this node's pending reads.</summary>
-    public int PendingReads => _components.Requests.Reads.Count;
+    public int PendingReads => _requests.Reads.Count;
 
     /// <summary>
     /// Whether the group is quiesced (<see cref="RaftStatus.IsQuiesced"/>) and has no pending work. Ticks may then be delayed and batched, but must
@@ -139,13 +151,11 @@ internal sealed class NodeDriver
     public bool IsAtRest => _state.IsQuiesced && HasNoPendingWork;
 
     /// <summary>Whether the core has something to send, write, apply or report.</summary>
-    internal bool HasOutput => _core.HasReady;
+    public bool HasOutput => _core.HasReady;
 
     /// <summary>Whether the driver runs, and no request, stop, installation or rebuild is in progress.</summary>
-    internal bool HasNoPendingWork =>
-        StopReason is null && !_stopCoordinator.IsStopRequested && _unreachablePeers.Count == 0
-        && !_components.SnapshotCoordinator.IsInstalling && _context.Options.Erasure.WitnessEraser is not { IsErasing: true }
-        && !_stopCoordinator.IsDraining && !IsRebuilding && _components.Requests.Count + _components.Membership.PendingRequestCount == 0;
+    public bool HasNoPendingWork => _unreachablePeers.Count == 0 && _executor.PendingRequestCount == 0
+        && _context.Options.WitnessEraser is not { IsErasing: true } && Serving.IsSettled;
 
     /// <inheritdoc cref="RaftCore.UnwrittenBytes"/>
     public long UnwrittenBytes => _core.UnwrittenBytes;
@@ -162,91 +172,133 @@ internal sealed class NodeDriver
     /// <inheritdoc cref="RaftCore.Limit"/>
     public void Limit(in EntryLimits limits) => _core.Limit(in limits);
 
+    /// <summary>Begins a repair if the log or the state needs one, and otherwise the election of a sole voter.</summary>
+    public void Start()
+    {
+        if (_membership.Configuration.Members().Length == 1)
+            TryEndWaitForPeers();
+        _context.Host.OnMembersChanged(_membership.Configuration);
+        if (_executor.StopIfFormatUnsupported(_membership.Configuration))
+            return;
+        _executor.BeginInitialRepair();
+        CampaignIfSoleVoter();
+    }
+
     /// <summary>Handles one input. The resulting work is dispatched by the next <see cref="Pump"/>.</summary>
     public void Handle(NodeInput input)
     {
-        if (StopReason is { } reason)
-            _stopCoordinator.RejectInput(input, reason);
-        else if (input is FaultInput fault)
-            Stop(fault.Reason);
-        else if (input is ApplicationDrainStartedInput drainStarted)
-            _stopCoordinator.OnDrainStarted(drainStarted.GraceTicks, drainStarted.DefersHandover);
-        else if (input is ApplicationDrainedInput drainCompleted)
-            _stopCoordinator.OnDrained(drainCompleted);
-        else if (input is ShutdownTimeoutInput)
-            _components.ShutdownCoordinator.EndGracePeriod();
-        else if (_splitBrain?.Intercept(input) == true)
+        ServingDecision serving = Serving;
+        if (TryRefuse(input, serving) || serving.NextAction == DriverAction.None || TryHandleLifecycleInput(input))
             return;
-        else if (_components.ActiveRepair is { } repair)
-            _repairCoordinator.HandleInputDuringRepair(input, repair);
-        else if (_components.DivergenceDetector.IsStateDivergedOrCorrupt && input is RequestInput or StateOpenedInput)
-            _stopCoordinator.RejectInput(input, NodeErrorFactory.RebuildingState());
-        else if (_formerWitness.IsFormerWitness && input is RequestInput and not MembershipInput)
-            _stopCoordinator.RejectInput(input, NodeErrorFactory.FormerWitness());
-        else if ((_stopCoordinator.IsStopRequested || _components.ShutdownCoordinator.RefusesRequests) && input is RequestInput)
-            _stopCoordinator.RejectInput(input, NodeErrorFactory.Stopping());
-        else
-            HandleWhileRunning(input);
+        if (_splitBrain is not null && _splitBrain.Intercept(input, out Finding finding))
+            _executor.ActOn(finding);
+        else if (_executor.ActiveRepair is not { } repair)
+            HandleWhileRunning(input, serving);
+        else if (input is not StateFetchedInput fetched || !_executor.StopIfFormatUnsupported(fetched.Description.Configuration))
+            _executor.ActOn(repair.Handle(input));
     }
 
     /// <summary>Dispatches all work that results from the inputs so far. The caller then flushes the transport.</summary>
     public void Pump()
     {
-        if (StopReason is null)
-            _stopCoordinator.AdvanceClusterShutdown();
-        if (StopReason is null && _splitBrain?.TryEndWait() == true)
-            CampaignIfSoleVoter(_core.Status);
-        if (StopReason is not null || _components.SnapshotCoordinator.IsInstalling || _components.ActiveRepair is not null || IsWaitingForPeers)
+        if (StopReason is not null)
+            return;
+        _stopCoordinator.AdvanceClusterShutdown();
+        if (TryEndWaitForPeers() && QuestionsList)
+            CampaignIfSoleVoter();
+        ServingDecision serving = Serving;
+        if (!serving.RunsCore)
             return;
         _inFlightReadies?.ReturnCompletedToCore();
         do
         {
-            _components.Requests.SubmitToCore();
-            while (StopReason is null && !_components.SnapshotCoordinator.IsInstalling && _core.HasReady)
+            _requests.SubmitToCore(serving);
+            for (; serving.RunsCore && _core.HasReady; serving = Serving)
                 _readyDispatcher.Dispatch(_core.TakeReady());
-            if (_components.SnapshotCoordinator.IsInstalling)
+            if (serving.NextAction == DriverAction.AwaitInstallation)
                 return;
-            _components.Requests.Proposals.CompleteCommitted(_core);
-            _components.Requests.CatchUpTracker.UpdateIsCaughtUp();
-            _components.Membership.ReportCommittedChanges();
-            _components.Requests.MustResubmitToCore |= _components.Membership.AdvanceRequests(_core) && _core.HasReady;
-            if (_stopCoordinator.IsStopRequested && StopReason is null)
+            _requests.Proposals.CompleteCommitted(_core);
+            _requests.CatchUpTracker.UpdateIsCaughtUp();
+            _membership.ReportCommittedChanges();
+            _requests.MustResubmitToCore |= _membership.AdvanceRequests(_core) && _core.HasReady;
+            if (_context.Lifecycle is { IsStopRequested: true, StopReason: null })
                 _stopCoordinator.AdvanceGracefulStop();
         }
-        while (_components.Requests.MustResubmitToCore && StopReason is null);
+        while (_requests.MustResubmitToCore && StopReason is null);
         if (_inFlightReadies is not null && StopReason is null && !_core.HasReady)
-            _components.Requests.Proposals.RecycleCommandBuffers(_core, _inFlightReadies, Applied);
+            _requests.Proposals.RecycleCommandBuffers(_core, _inFlightReadies, Applied);
         // A removed member stops only here, after its last messages to the others have been dispatched. A leader contacts only members, so
         // a removal that it sends is followed by a new addition.
-        if (_components.Membership.IsSelfRemoved(_core.Commit) && (Leader == NodeId.None || Role == Role.Leader))
+        if (_membership.IsSelfRemoved(_core.Commit) && (Leader == NodeId.None || Role == Role.Leader))
             Stop(NodeErrorFactory.RemovedFromCluster(_context.Options.Self));
-        _repairCoordinator.RebuildIfUntrusted();
+        if (StopReason is null)
+            _executor.AfterDispatch(serving.NextAction);
     }
 
     /// <summary>Fails all pending requests and rejects later ones. Idempotent.</summary>
     /// <param name="reason">The error for those requests. Each request gets its own write outcome.</param>
-    public void Stop(RaftKvException reason)
+    public void Stop(RaftKvException reason) => _executor.Stop(reason);
+
+    private bool TryRefuse(NodeInput input, in ServingDecision serving)
     {
-        ArgumentNullException.ThrowIfNull(reason);
-        _stopCoordinator.StopImmediately(reason);
+        NotServingReason reason = input switch
+        {
+            RequestInput => input is MembershipInput ? serving.MembershipChangeRefusal : serving.RequestRefusal,
+            StateOpenedInput => serving.SnapshotRefusal,
+            _ => NotServingReason.None,
+        };
+        if (reason == NotServingReason.None)
+            return false;
+        (input as StateOpenedInput)?.Refuse();
+        (input as RequestInput)?.Fail(_executor.CreateRefusal(reason));
+        return true;
     }
 
-    private void HandleWhileRunning(NodeInput input)
+    private bool TryHandleLifecycleInput(NodeInput input)
+    {
+        switch (input)
+        {
+            case FaultInput fault:
+                Stop(fault.Reason);
+                return true;
+            case ApplicationDrainStartedInput drainStarted:
+                _stopCoordinator.OnDrainStarted(drainStarted.GraceTicks, drainStarted.DefersHandover);
+                return true;
+            case ApplicationDrainedInput drainCompleted:
+                _stopCoordinator.OnDrained(drainCompleted);
+                return true;
+            case ShutdownTimeoutInput:
+                _shutdown.EndGracePeriod();
+                return true;
+            default:
+                return false;
+        }
+    }
+
+    private bool TryEndWaitForPeers()
+    {
+        if (_splitBrain is null || !_splitBrain.TryEndWait(out Finding finding))
+            return false;
+        _executor.ActOn(finding);
+        return true;
+    }
+
+    private void HandleWhileRunning(NodeInput input, in ServingDecision serving)
     {
         switch (input)
         {
             // Safe to drop during an installation: the report is repeated after the core resumes.
-            case PeerGoneInput when _components.SnapshotCoordinator.IsInstalling:
+            case PeerGoneInput when !serving.RunsCore:
                 break;
             case MessagesInput messagesInput:
-                for (int i = 0; i < messagesInput.Messages.Count; i++)
-                    ReceiveRaftMessage(messagesInput.Messages[i], messagesInput.AreUrgentCopies);
+                for (int i = 0; i < messagesInput.Messages.Count && StopReason is null; i++)
+                    ReceiveRaftMessage(messagesInput.Messages[i], messagesInput.AreUrgentCopies, serving.Participation);
                 break;
             case MembershipInput change:
-                _components.Membership.AddChangeRequest(change, _state.CurrentTick, _core);
+                _membership.AddChangeRequest(change, _state.CurrentTick, _core);
                 break;
             case RequestInput request:
-                _components.Requests.Add(request);
+                _requests.Add(request);
                 break;
             case MembersHeardInput peerInput:
                 HandleMembershipAnnouncement(peerInput);
@@ -255,32 +307,32 @@ internal sealed class NodeDriver
                 HandleShutdownAnnouncement(peerInput.From, peerMessage);
                 break;
             case ReportHeardInput peerInput:
-                _components.Autopilot.OnReport(peerInput.From, peerInput.Report.Span);
+                _autopilot.OnReport(peerInput.From, peerInput.Report.Span);
                 break;
             case PersistedInput persistedInput:
                 _core.Persisted(persistedInput.ReadyNumber);
                 _inFlightReadies?.OnPersisted(persistedInput.ReadyNumber);
                 break;
             case TickInput:
-                HandleTick();
+                HandleTick(serving.NextAction);
                 break;
             case LogReadInput logReadInput:
                 _core.LogRead(logReadInput.Range, logReadInput.Entries);
                 break;
             case PeerUnreachableInput unreachableInput:
                 _unreachablePeers.Add(unreachableInput.Peer);
-                _components.Membership.DuplicateBootstrapGuard.MarkUnreachable(unreachableInput.Peer);
+                _membership.DuplicateBootstrapGuard.MarkUnreachable(unreachableInput.Peer);
                 break;
             case PeerGoneInput peerGoneInput:
                 _core.ReportGone(peerGoneInput.Peer);
                 break;
             case FasterLinksInput trial:
-                if (Role == Role.Leader && _context.Options.Connections.Links!.HoldsUp(_components.Membership.Configuration))
+                if (Role == Role.Leader && _context.Options.Links!.HoldsUp(_membership.Configuration))
                     _core.ReportFasterLinks(trial.Links);
                 break;
             case BootstrapInput bootstrap:
                 if (_core.Bootstrap(bootstrap.InitialConfiguration))
-                    CampaignIfSoleVoter(_core.Status);
+                    CampaignIfSoleVoter();
                 break;
             case StopInput:
                 _stopCoordinator.RequestGracefulStop();
@@ -288,11 +340,14 @@ internal sealed class NodeDriver
             case RepairHeardInput { Notice: var peerMessage } peerInput:
                 HandleRepairMessage(peerInput.From, peerMessage);
                 break;
-            case AttestedInput or AttestationHeardInput:
-                _repairCoordinator.HandleStateDigest(input);
+            case AttestedInput localDigest:
+                _executor.ActOn(_divergence.OnLocalDigest(localDigest));
+                break;
+            case AttestationHeardInput peerInput:
+                _executor.ActOn(_divergence.OnPeerDigest(peerInput.From, peerInput.Notice));
                 break;
             case AppliedInput appliedInput:
-                HandleApplied(appliedInput);
+                HandleApplied(appliedInput, serving);
                 break;
             default:
                 HandleSnapshotOrRetentionInput(input);
@@ -304,124 +359,137 @@ internal sealed class NodeDriver
     {
         switch (input)
         {
-            case MachineInstalledInput installed when _components.SnapshotCoordinator.DistrustIfMisplaced(installed) is { } mismatch:
+            case MachineInstalledInput installed when _snapshots.DistrustIfMisplaced(installed) is { } mismatch:
                 Stop(mismatch);
                 break;
             case InstallEndedInput:
                 HandleSnapshotInstalled();
                 break;
-            case StateFetchedInput fetchedSnapshot when _stopCoordinator.StopIfFormatUnsupported(fetchedSnapshot.Description.Configuration):
+            case StateFetchedInput fetchedSnapshot when _executor.StopIfFormatUnsupported(fetchedSnapshot.Description.Configuration):
                 break;
             case StateFetchedInput fetchedSnapshot when _core.ShouldInstallSnapshot(fetchedSnapshot.Description.Position):
                 _splitBrain?.Origins.BeforeSnapshotInstall();
-                _components.SnapshotCoordinator.Handle(input);
+                _snapshots.Handle(input);
                 break;
             default:
-                _components.SnapshotCoordinator.Handle(input);
+                _snapshots.Handle(input);
                 break;
         }
     }
 
-    private void ReceiveRaftMessage(Message message, bool isUrgentCopy)
+    private void ReceiveRaftMessage(Message message, bool isUrgentCopy, RaftParticipation participation)
     {
-        if (!_components.Requests.HeartbeatCopies.Accepts(message, isUrgentCopy))
+        if (!_requests.HeartbeatCopies.Accepts(message, isUrgentCopy))
             return;
-        if (_components.SnapshotCoordinator.IsInstalling)
+        if (participation == RaftParticipation.HeartbeatsOnly)
         {
-            _components.SnapshotCoordinator.ReceiveWhileInstalling(message);
+            _snapshots.ReceiveWhileInstalling(message);
             return;
         }
-        if (_splitBrain?.MayReceive(message) == false || _formerWitness.Intercept(message))
+        if (!PassesGuards(message))
             return;
-        _components.Membership.OnMessageFrom(message.From);
-        _components.Requests.CatchUpTracker.OnMessage(message);
-        bool mayLackLeaseReads = _context.Options.Connections.MayLackLeaseReads?.Invoke(message.From) == true;
+        _membership.OnMessageFrom(message.From);
+        _requests.CatchUpTracker.OnMessage(message);
+        bool mayLackLeaseReads = _context.Host.MayLackLeaseReads(message.From);
         _core.Receive(message);
         if (mayLackLeaseReads || _context.Transport.HasPeerWithoutLeaseReads)
             _core.EndLease();
     }
 
+    private bool PassesGuards(Message message)
+    {
+        if (_splitBrain is not null && !_splitBrain.MayReceive(message, out Finding finding))
+        {
+            _executor.ActOn(finding);
+            return false;
+        }
+        if (!_context.HasDataGap)
+            return true;
+        _executor.ActOn(_formerWitness.Observe(message));
+        return Serving.MayVote;
+    }
+
     private void HandleMembershipAnnouncement(MembersHeardInput peerInput)
     {
-        if (_components.Membership.OnAnnouncement(peerInput.From, peerInput.Notice))
+        if (_membership.OnAnnouncement(peerInput.From, peerInput.Notice))
             Stop(NodeErrorFactory.RemovedFromCluster(_context.Options.Self));
-        else if (_components.Membership.ShouldReportNotAdmitted(peerInput.Notice))
+        else if (_membership.ShouldReportNotAdmitted(peerInput.Notice))
             _context.Observer.NotAdmitted(peerInput.Notice.Configuration);
     }
 
     private void HandleShutdownAnnouncement(NodeId from, ShutdownAnnouncement announcement)
     {
-        _components.ShutdownCoordinator.OnAnnouncement(from, announcement);
+        _shutdown.OnAnnouncement(from, announcement);
         if (announcement.Phase != ShutdownPhase.Running)
-            _components.Warnings.OnStopAnnounced(from);
+            _warnings.OnStopAnnounced(from);
     }
 
-    private void HandleTick()
+    private void HandleTick(DriverAction nextAction)
     {
         _state.CurrentTick++;
-        _components.ShutdownCoordinator.Tick();
-        if (_components.SnapshotCoordinator.IsInstalling)
+        _shutdown.Tick();
+        if (nextAction == DriverAction.AwaitInstallation)
         {
-            _components.Requests.FailExpired();
+            _requests.FailExpired();
             return;
         }
         // Enumerating a sorted set allocates, even if it is empty.
         for (; _unreachablePeers.Count > 0; _unreachablePeers.Remove(_unreachablePeers.Min))
             _core.ReportUnreachable(_unreachablePeers.Min);
-        _components.Membership.FormatTracker.Tick(_core, _context.Transport);
-        _components.Membership.DuplicateBootstrapGuard.Tick();
+        _membership.FormatTracker.Tick(_core, _context.Transport);
+        _membership.DuplicateBootstrapGuard.Tick();
         _core.Tick();
         if (Role == Role.Leader && !_state.IsQuiesced && _state.CurrentTick % Math.Max(1, _context.Options.ElectionTicks / 2) == 0)
-            _context.Options.Connections.Links?.Watch(_components.Membership.Configuration);
-        _components.StartupElection.Tick();
+            _context.Options.Links?.Watch(_membership.Configuration);
+        _startupElection.Tick();
         _readiness.Tick();
-        _components.Requests.ScheduleRetry();
-        _components.Requests.FailExpired();
-        _components.Requests.LeadershipTransfers.Tick(_state.CurrentTick, _core);
-        _repairCoordinator.CheckForDamage();
-        if (_components.DivergenceDetector.IsStateDivergedOrCorrupt)
-            _components.Requests.LeadershipTransfers.AttemptTransfer(_core);
-        _components.DivergenceDetector.Tick(ActiveFormat);
-        _components.Membership.Tick(_state.CurrentTick, _core, _context.Transport);
-        _components.Autopilot.Tick();
-        _components.Warnings.Tick(_components.Autopilot.Health);
-        _components.SnapshotCoordinator.Tick();
-        _formerWitness.Tick();
+        _requests.ScheduleRetry();
+        _requests.FailExpired();
+        _requests.LeadershipTransfers.Tick(_state.CurrentTick, _core);
+        _executor.ActOn(_divergence.CheckForDamage(_membership.Configuration));
+        if (nextAction == DriverAction.TransferLeadership)
+            _requests.LeadershipTransfers.AttemptTransfer(_core);
+        _divergence.Tick(ActiveFormat);
+        _membership.Tick(_state.CurrentTick, _core, _context.Transport);
+        _autopilot.Tick();
+        _warnings.Tick(_autopilot.Health);
+        _snapshots.Tick();
+        _executor.ActOn(_formerWitness.Tick());
     }
 
-    private void HandleApplied(AppliedInput appliedInput)
+    private void HandleApplied(AppliedInput appliedInput, in ServingDecision serving)
     {
         Invariant.Check(appliedInput.Through.Index > _state.AppliedIndex);
         _state.AppliedIndex = appliedInput.Through.Index;
         _core.Applied(_state.AppliedIndex);
-        _components.Requests.OnApplied(appliedInput);
+        _requests.OnApplied(appliedInput, serving);
     }
 
     private void HandleSnapshotInstalled()
     {
         _splitBrain?.Origins.OnSnapshotInstalled();
-        _components.SnapshotCoordinator.CompleteInstall();
-        _components.DivergenceDetector.OnStateReplaced();
-        _components.Requests.OnSnapshotInstalled();
+        _snapshots.CompleteInstall();
+        _divergence.OnStateReplaced();
+        _requests.OnSnapshotInstalled(Serving);
     }
 
     // Repair requests are dropped while a snapshot replaces the log; the sender retries. A leader also marks the sender unreachable, so that a
     // quiesced group wakes and the sender sees that there is a leader.
     private void HandleRepairMessage(NodeId from, RepairNotice repairMessage)
     {
-        _components.Membership.OnMessageFrom(from);
-        if (repairMessage is RepairAsk refused && _formerWitness.IsFormerWitness)
+        _membership.OnMessageFrom(from);
+        if (repairMessage is RepairAsk refused && (_formerWitness.LacksExpectedData || _formerWitness.Trial is not null))
             _context.Transport.SendRepair(from, new RepairAnswer(refused.Group, refused.Hole, default));
-        else if (repairMessage is RepairAsk request && !_components.SnapshotCoordinator.IsInstalling)
+        else if (repairMessage is RepairAsk request && !_snapshots.IsInstalling)
             _context.LogSink.Serve(from, request);
         if (Role == Role.Leader)
             _unreachablePeers.Add(from);
     }
 
     // A sole voter campaigns immediately. The election timeout only gives a current leader time to make contact, and there can be no such leader.
-    private void CampaignIfSoleVoter(RaftStatus initialStatus)
+    private void CampaignIfSoleVoter()
     {
-        if (initialStatus.Configuration.Voters is not [var voter] || initialStatus.Configuration.IsJoint || voter != initialStatus.Self)
+        if (_core.Status.Configuration is not { Voters: [var voter], IsJoint: false } || voter != _context.Options.Self || !Serving.MayLead)
             return;
         for (int ticks = 0; _core.Role == Role.Follower && ticks < CampaignTicksMax; ticks++)
             _core.Tick();

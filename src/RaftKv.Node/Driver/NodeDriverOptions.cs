@@ -1,5 +1,4 @@
 using RaftKv.Raft;
-using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
@@ -28,24 +27,6 @@ internal sealed class NodeDriverOptions
     /// <summary>Whether the log, although damaged, shows that this member was removed. The log is then not repaired.</summary>
     /// <value>Default false; see <see cref="Persistence.EntryRepair.IsRemoved"/>.</value>
     public bool IsRemoved { get; init; }
-
-    /// <summary>
-    /// Called on the driver's thread for every configuration that takes effect, including the first. The transport's owner uses it to update the
-    /// peers. Must not call back into the driver.
-    /// </summary>
-    /// <value>Default null.</value>
-    public Action<Configuration>? MembersChanged { get; init; }
-
-    /// <summary>
-    /// Called on the driver's thread for every configuration once it is known to be committed, including the last one found at startup. Must not call
-    /// back into the driver.
-    /// </summary>
-    /// <value>Default null.</value>
-    public Action<Configuration>? MembersCommitted { get; init; }
-
-    /// <summary>Describes which members are unreachable and why. The text is appended to the error of a request that found no leader.</summary>
-    /// <value>Default null, for no description.</value>
-    public Func<string>? Outages { get; init; }
 
     /// <summary>The target number of voters for automatic membership. In that mode a removed member keeps running and is added again.</summary>
     /// <value>Default 0, for manual membership.</value>
@@ -112,25 +93,45 @@ internal sealed class NodeDriverOptions
     /// <value>Entries; default 4,096; at least 1. Fewer are released if they total several megabytes.</value>
     public long ReleaseEntriesMin { get; init; } = ReleaseEntriesMinDefault;
 
-    internal DriverConnectionOptions Connections { get; init; } = new();
+    /// <summary>How much log is kept for other members while <see cref="IDriverHost.ShouldKeepLessLog"/>, in bytes.</summary>
+    public long ReducedLogBytesKeptMax { get; init; } = long.MaxValue;
 
-    internal DriverAutopilotOptions Autopilot { get; init; } = new();
+    /// <summary>The process that runs the driver.</summary>
+    public required IDriverHost Host { get; init; }
 
-    internal DriverIntegrityOptions Integrity { get; init; } = new();
+    /// <summary>Whether the member's settings give it no way to connect to other members.</summary>
+    public bool IsStandalone { get; init; }
 
-    internal DriverDiskSpaceOptions DiskSpace { get; init; } = new();
+    /// <summary>Whether other groups share the member's directory and connections, so that advice must not harm them.</summary>
+    public bool SharesHost { get; init; }
 
-    internal DriverErasureOptions Erasure { get; init; } = new();
+    /// <summary>Whether the host had forgotten the group when the driver was created. Only a leader can then make it a member again.</summary>
+    public bool WasForgotten { get; init; }
+
+    /// <summary>Whether the member may start a <see cref="StartupElectionTrigger"/>. The core must use pre-vote.</summary>
+    public bool CampaignsAtStartup { get; init; }
+
+    /// <summary>The number at the end of the host name, as in the pods of a StatefulSet, or null. Low ordinals are preferred as voters.</summary>
+    public int? PodOrdinal { get; init; }
+
+    /// <inheritdoc cref="IStoreIntegrity.NextSliceStart"/>
+    public ReadOnlyMemory<byte> FirstSliceStart { get; init; }
+
+    /// <summary>Null if the driver does not measure its links.</summary>
+    public Links.LinkMonitor? Links { get; init; }
+
+    /// <summary>Null if the driver does not check for a split brain.</summary>
+    public ISplitBrainRecords? SplitBrain { get; init; }
+
+    /// <summary>Null if the driver does not look for missing commands.</summary>
+    public Persistence.DataGapTracker? DataGap { get; init; }
+
+    /// <summary>Null if the driver erases nothing on a witness.</summary>
+    public IWitnessDataEraser? WitnessEraser { get; init; }
 
     /// <summary>The clock for <see cref="ReadOverlapPolicy"/>, which measures times far below a tick.</summary>
-    internal TimeProvider? Time { get; init; }
-
-    /// <summary>Returns why this member must not help to elect a member with an empty log, or null. It must not block.</summary>
-    internal Func<string?>? GetBootstrapObjection { get; init; }
-
-    /// <summary>Called if the first leader that this driver learns of is this member.</summary>
-    internal Action? ElectedFirst { get; init; }
+    public TimeProvider? Time { get; init; }
 
     /// <summary>Appends the known outages to the error of a request that found no leader.</summary>
-    internal string AppendOutageDescription(string message) => Outages?.Invoke() is { Length: > 0 } outages ? $"{message} {outages}" : message;
+    public string AppendOutageDescription(string message) => Host.DescribeOutages() is { Length: > 0 } outages ? $"{message} {outages}" : message;
 }

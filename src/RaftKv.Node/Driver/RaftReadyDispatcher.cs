@@ -8,11 +8,9 @@ namespace RaftKv.Node.Driver;
 /// Dispatches the work of a <see cref="Ready"/> to the log, the transport and the state machine, and its results to the pending requests.
 /// </summary>
 internal sealed class RaftReadyDispatcher(
-    DriverContext context, DriverComponents components, InFlightReadyTracker? inFlightReadies, MemberStopCoordinator stopCoordinator,
-    SplitBrainCoordinator? splitBrain)
+    DriverContext context, ServingMonitor monitor, ServingExecutor executor, RaftEventDispatcher eventDispatcher, PendingNodeRequests requests,
+    SnapshotAndRetentionCoordinator snapshots, InFlightReadyTracker? inFlightReadies, SplitBrainCoordinator? splitBrain)
 {
-    private readonly RaftEventDispatcher _eventDispatcher = new(context, components, stopCoordinator);
-
     public void Dispatch(Ready ready)
     {
         if (StopIfFormatUnsupported(ready))
@@ -22,7 +20,7 @@ internal sealed class RaftReadyDispatcher(
         {
             context.DataGap?.OnEntries(batch.Entries);
             if (StrippedEntries.HasPayloads(batch.Entries.Span))
-                context.Options.Erasure.WitnessEraser?.BeforeStoringData();
+                context.Options.WitnessEraser?.BeforeStoringData();
         }
         // The leader sends appends in parallel with its own write (thesis 10.2.1). Votes and acknowledgements wait for the write.
         foreach (Message message in ready.SendNow.Span)
@@ -30,7 +28,7 @@ internal sealed class RaftReadyDispatcher(
             if (splitBrain?.MayExchangeWith(message.To) == false)
                 continue;
             if (message is TimeoutNow timeoutNow)
-                context.Options.Connections.Links?.SendUrgentCopy(timeoutNow);
+                context.Options.Links?.SendUrgentCopy(timeoutNow);
             context.Transport.Send(message);
         }
         bool isSentToLog = ready.Persist is not null || ready.SendAfterPersist.Length > 0;
@@ -39,7 +37,7 @@ internal sealed class RaftReadyDispatcher(
         if (ready.Apply.Length > 0)
         {
             Invariant.Check(ready.Apply.Span[^1].Index <= context.Core.Commit);
-            components.SnapshotCoordinator.OnApplying(ready.Apply.Span);
+            snapshots.OnApplying(ready.Apply.Span);
             context.DataGap?.OnEntries(ready.Apply);
             // The commands after a gap would run on an incomplete state.
             context.ApplySink.Apply(context.HasDataGap ? StrippedEntries.Strip(ready.Apply) : ready.Apply);
@@ -47,16 +45,17 @@ internal sealed class RaftReadyDispatcher(
         foreach (LogRange range in ready.ReadLog.Span)
             context.LogSink.Read(range);
         foreach (ProposalResult result in ready.Proposals.Span)
-            components.Requests.Proposals.OnForwardResponse(result, context.Core);
+            requests.Proposals.OnForwardResponse(result, context.Core);
+        LogIndex readableIndex = ready.Reads.IsEmpty || monitor.Decision.HoldsAcceptedRequests ? LogIndex.Zero : context.State.AppliedIndex;
         foreach (ReadResult result in ready.Reads.Span)
         {
-            components.Requests.Reads.OnReadResult(result, context.HasDataGap ? LogIndex.Zero : context.State.AppliedIndex);
-            components.Requests.CatchUpTracker.OnReadResult(result);
+            requests.Reads.OnReadResult(result, readableIndex);
+            requests.CatchUpTracker.OnReadResult(result);
         }
         foreach (RaftEvent raftEvent in ready.Events.Span)
-            _eventDispatcher.Dispatch(raftEvent);
+            eventDispatcher.Dispatch(raftEvent);
         foreach (SnapshotOrder snapshotRequest in ready.Snapshots.Span)
-            components.SnapshotCoordinator.HandleFetchRequest(snapshotRequest);
+            snapshots.HandleFetchRequest(snapshotRequest);
         inFlightReadies?.Add(ready, isSentToLog);
     }
 
@@ -69,7 +68,7 @@ internal sealed class RaftReadyDispatcher(
             splitBrain?.BeforeStoring(change.Configuration);
             context.DataGap?.OnConfigurationChanged(change.Index, change.Configuration);
             if (context.Core.Role != Role.Leader)
-                context.Options.Connections.BeforeStoringConfiguration?.Invoke(context.Core.Leader, change.Configuration);
+                context.Host.BeforeStoringConfiguration(context.Core.Leader, change.Configuration);
         }
     }
 
@@ -78,12 +77,12 @@ internal sealed class RaftReadyDispatcher(
     {
         foreach (RaftEvent raftEvent in ready.Events.Span)
         {
-            if (raftEvent is ConfigurationChanged change && stopCoordinator.StopIfFormatUnsupported(change.Configuration))
+            if (raftEvent is ConfigurationChanged change && executor.StopIfFormatUnsupported(change.Configuration))
                 return true;
         }
         foreach (SnapshotOrder snapshotRequest in ready.Snapshots.Span)
         {
-            if (stopCoordinator.StopIfFormatUnsupported(snapshotRequest.Configuration))
+            if (executor.StopIfFormatUnsupported(snapshotRequest.Configuration))
                 return true;
         }
         return false;

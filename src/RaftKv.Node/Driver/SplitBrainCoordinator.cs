@@ -4,55 +4,49 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Passes inputs through <see cref="OutdatedListGuard"/> and <see cref="OriginGuard"/>, and acts on their findings.</summary>
+/// <summary>Passes inputs through <see cref="OutdatedListGuard"/> and <see cref="OriginGuard"/>, and reports their findings.</summary>
 internal sealed class SplitBrainCoordinator
 {
     private readonly DriverContext _context;
-    private readonly DriverComponents _components;
-    private readonly MemberStopCoordinator _stopCoordinator;
+    private readonly MembershipManager _membership;
     private readonly ISplitBrainRecords _records;
     private readonly SplitBrainExchange _exchange;
     private volatile OutdatedListGuard? _listGuard;
+    private bool _isListOutdated;
 
-    public SplitBrainCoordinator(
-        DriverContext context, DriverComponents components, MemberStopCoordinator stopCoordinator, ISplitBrainRecords records)
+    public SplitBrainCoordinator(DriverContext context, MembershipManager membership, ISplitBrainRecords records)
     {
         _context = context;
-        _components = components;
-        _stopCoordinator = stopCoordinator;
+        _membership = membership;
         _records = records;
         _exchange = new SplitBrainExchange(context, records);
         Origins = new OriginGuard(context, records, _exchange);
-        if (records.QuestionedSince is not { } since)
-            return;
-        _listGuard = new OutdatedListGuard(context.Options, records, _exchange, components.Membership.Configuration, since);
-        if (components.Membership.Configuration.Members().Length == 1)
-            TryEndWait();
+        if (records.QuestionedSince is { } since)
+            _listGuard = new OutdatedListGuard(context.Options, records, _exchange, membership.Configuration, since);
     }
 
     public OriginGuard Origins { get; }
 
-    /// <inheritdoc cref="OutdatedListGuard.IsWaiting"/>
-    public bool IsWaiting => _listGuard is { IsWaiting: true } || NeedsNewDriver;
+    public MemberListCheck ListCheck => _isListOutdated ? MemberListCheck.Outdated
+        : _listGuard is { IsWaiting: true } ? MemberListCheck.Pending
+        : MemberListCheck.Trusted;
 
     /// <summary>Whether a peer's list is still of interest. Any thread may read it.</summary>
     public bool QuestionsList => _listGuard is not null;
 
-    /// <summary>Whether the list is outdated, so that a new driver must repair the log.</summary>
-    public bool NeedsNewDriver { get; private set; }
-
     /// <summary>Returns true if the input must not reach the rest of the driver.</summary>
-    public bool Intercept(NodeInput input)
+    public bool Intercept(NodeInput input, out Finding finding)
     {
+        finding = default;
         if (input is TickInput)
             _exchange.Tick();
         if (input is ReportHeardInput report && SplitBrainNotice.Decode(report.Report.Span) is { } notice)
         {
-            OnNotice(report.From, notice);
+            finding = OnNotice(report.From, notice);
             return true;
         }
-        if (IsWaiting)
-            return InterceptWhileWaiting(input);
+        if (ListCheck != MemberListCheck.Trusted)
+            return InterceptWhileWaiting(input, out finding);
         // A response would carry this member's list, from which the peer could conclude that it was removed.
         return _listGuard is not null && input switch
         {
@@ -62,28 +56,33 @@ internal sealed class SplitBrainCoordinator
         };
     }
 
-    /// <summary>Returns true, once, when the member may go on with its own list.</summary>
-    public bool TryEndWait()
+    /// <summary>Returns true, once, when the peers have given no reason to doubt the member's list.</summary>
+    public bool TryEndWait(out Finding finding)
     {
-        if (NeedsNewDriver || _listGuard is not { IsWaiting: true } guard || !guard.TryEndWait())
+        finding = default;
+        if (ListCheck != MemberListCheck.Pending || !_listGuard!.TryEndWait())
             return false;
-        if (_records.PendingRefusal is { } refusal)
-            _stopCoordinator.StopImmediately(refusal);
+        finding = Finding.StopFor(_records.PendingRefusal);
         if (!_context.Options.Damage.IsNone)
             _listGuard = null;
-        BeforeStoring(_components.Membership.Configuration);
-        return _listGuard is not null;
+        BeforeStoring(_membership.Configuration);
+        return true;
+    }
+
+    /// <inheritdoc cref="ISplitBrainRecords.MarkListOutdated"/>
+    public void MarkListOutdated()
+    {
+        _records.MarkListOutdated();
+        _isListOutdated = true;
     }
 
     public bool MayExchangeWith(NodeId peer) => _listGuard?.Allows(peer) != false;
 
-    public bool MayReceive(Message message)
+    public bool MayReceive(Message message, out Finding finding)
     {
-        if (_stopCoordinator.StopReason is null && MayExchangeWith(message.From) && Origins.Allows(message))
-            return true;
-        if (Origins.Refusal is { } refusal)
-            _stopCoordinator.StopImmediately(refusal);
-        return false;
+        bool isAllowed = MayExchangeWith(message.From) && Origins.Allows(message);
+        finding = isAllowed ? default : Finding.StopFor(Origins.Refusal);
+        return isAllowed;
     }
 
     /// <summary>Called with each list under which the member is about to write.</summary>
@@ -101,46 +100,31 @@ internal sealed class SplitBrainCoordinator
         }
     }
 
-    // Requests wait as they do for any election. A member that is being repaired still serves its entries to others.
-    private bool InterceptWhileWaiting(NodeInput input)
+    // A member that is being repaired still serves its entries to others.
+    private bool InterceptWhileWaiting(NodeInput input, out Finding finding)
     {
+        finding = input is StopInput ? Finding.StopFor(NodeErrorFactory.Stopped()) : default;
         if (input is PeerGoneInput gone)
             _records.SetAbsent(gone.Peer, isAbsent: true);
-        else if (input is StopInput)
-            _stopCoordinator.StopImmediately(NodeErrorFactory.Stopped());
-        else if (NeedsNewDriver)
-            _stopCoordinator.RejectInput(input, NodeErrorFactory.RepairingLog(stallReason: null));
-        else
-            return input is TickInput or MessagesInput or MembersHeardInput or PeerAppliedInput;
-        return true;
+        return _isListOutdated || input is PeerGoneInput or StopInput or TickInput or MessagesInput or MembersHeardInput or PeerAppliedInput;
     }
 
-    private void OnNotice(NodeId from, SplitBrainNotice notice)
+    private Finding OnNotice(NodeId from, SplitBrainNotice notice)
     {
         if (notice.Kind == SplitBrainNoticeKind.Query)
         {
             _exchange.Respond(from, notice);
             // A quiesced member would go on reporting a leader that is gone.
             _context.Core.Wake();
-            return;
+            return default;
         }
         if (notice.Kind == SplitBrainNoticeKind.Response)
             Origins.OnResponse(from, notice);
-        if (NeedsNewDriver || _listGuard is not { } guard)
-            return;
-        if (!guard.IsProof(notice))
-        {
-            guard.OnNotice(from, notice);
-        }
-        else if (guard.MayHaveServed)
-        {
-            _stopCoordinator.StopImmediately(_records.RefuseAsSecondLeader());
-        }
-        else
-        {
-            _stopCoordinator.FailRequests(NodeErrorFactory.RepairingLog(stallReason: null));
-            _records.MarkListOutdated();
-            NeedsNewDriver = true;
-        }
+        if (_isListOutdated || _listGuard is not { } guard)
+            return default;
+        if (guard.IsProof(notice))
+            return guard.MayHaveServed ? Finding.StopFor(_records.RefuseAsSecondLeader()) : new Finding(FindingKind.ListOutdated);
+        guard.OnNotice(from, notice);
+        return default;
     }
 }

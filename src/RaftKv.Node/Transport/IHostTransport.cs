@@ -40,6 +40,6 @@ internal interface IHostTransport : ITransport
     /// <summary>Describes which peers are unreachable and why. Empty if all are reachable.</summary>
     string DescribeUnreachablePeers() => "";
 
-    /// <inheritdoc cref="Driver.DriverConnectionOptions.MayLackLeaseReads"/>
+    /// <inheritdoc cref="Driver.IDriverHost.MayLackLeaseReads"/>
     bool MayLackLeaseReads(NodeId node) => false;
 }

@@ -8,10 +8,10 @@ namespace RaftKv.Node.Workers;
 /// <param name="machineGuard">The guard of the state machine. Null unless that is an <see cref="ISpaceAwareMachine"/>.</param>
 internal sealed class GroupDiskSpace(GroupId id, HostRuntime host, DiskSpaceGuardedMachine? machineGuard)
 {
-    /// <inheritdoc cref="Driver.DriverDiskSpaceOptions.ShouldKeepLessLog"/>
+    /// <inheritdoc cref="Driver.IDriverHost.ShouldKeepLessLog"/>
     public bool ShouldKeepLessLog => host.Log.IsNearlyOutOfRoom || host.LogCompactor?.IsBlockedBy(id) == true;
 
-    /// <inheritdoc cref="Driver.DriverDiskSpaceOptions.IsLogOrStateOutOfRoom"/>
+    /// <inheritdoc cref="Driver.IDriverHost.IsLogOrStateOutOfRoom"/>
     public bool IsLogOrStateOutOfRoom => !host.Log.HasRoom || machineGuard is { LacksHeadroom: true };
 
     /// <summary>Whether only commands that free space are accepted. It is never true if the state machine cannot tell which those are.</summary>

@@ -17,7 +17,7 @@ internal sealed class GroupLogShare(EntryStore entryStore, StateMachineRunner ma
     /// <summary>Asks the driver to release the entries that no member needs, however few. The request stays until there is such an entry.</summary>
     public void RequestRelease() => _isReleaseRequested = true;
 
-    /// <inheritdoc cref="Driver.DriverDiskSpaceOptions.TakeReleaseRequest"/>
+    /// <inheritdoc cref="Driver.IDriverHost.TakeReleaseRequest"/>
     public bool TakeReleaseRequest() => _isReleaseRequested && Interlocked.Exchange(ref _isReleaseRequested, false);
 
     /// <inheritdoc cref="ApplyQueue.HasOutgrownCheckpoint"/>

@@ -79,18 +79,16 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         // A store that the application has opened itself may be elsewhere.
         OpenStateFile = storeMachine is not null && File.Exists(entryStore.StatePath) ? entryStore.StatePath : null;
         LogShare = new GroupLogShare(entryStore, _machineRunner);
-        _driverFactory = new NodeDriverFactory(id, options, host, entryStore, _machineRunner, _logSink, StatusPublisher, DiskSpace)
-        {
-            GetErasedThroughIndex = () => _logEraser.ReleaseThroughIndex,
-            WitnessEraser = _witnessEraser,
-            TakeReleaseRequest = LogShare.TakeReleaseRequest,
-            Store = storeMachine,
-            SharesHost = !ownsHost,
-        };
+        _driverFactory = new NodeDriverFactory(
+            new GroupParts(id, options, host, entryStore, _machineRunner, _logSink, StatusPublisher, DiskSpace, LogShare, _logEraser, _witnessEraser)
+            {
+                Store = storeMachine,
+                SharesHost = !ownsHost,
+            });
         _driverRunner = new GroupDriverRunner(
-            _driverFactory.CreateDriver, _machineRunner.ScheduleOrReturnApplyWork, StatusPublisher, () => Admission.WaitingCount, leaseClock,
-            host.MemoryBudget.EntryLimiter,
-            options.TestHooks);
+            _driverFactory.CreateDriver, _machineRunner.ScheduleOrReturnApplyWork,
+            new GroupStatusReporter(StatusPublisher, () => Admission.WaitingCount), new GroupMemoryShare(host.MemoryBudget.EntryLimiter, _testHooks),
+            leaseClock, _testHooks);
         _driverRunner.PublishStatus();
         if (options.JoinThrough is not null && !_driverFactory.WasMemberAtDriverCreation)
             _joinWorker = new(this, host.Transport.MembershipForwarder!, host.Services, options, options.Address ?? host.ListenEndPoint!);

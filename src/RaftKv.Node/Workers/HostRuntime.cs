@@ -21,8 +21,6 @@ namespace RaftKv.Node.Workers;
 /// <summary>The resources that all groups of a process share: the directory, the log, threads, the loop, connections and the clock.</summary>
 internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
 {
-    private static readonly TimeSpan DiskSpaceCheckInterval = TimeSpan.FromSeconds(0.5);
-
     private readonly NodeId _self;
     private readonly DataDirectory _directory;
     private readonly Executor _loopThread;
@@ -34,11 +32,8 @@ internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
     private readonly ConcurrentDictionary<GroupId, IHostedGroup> _groups = new();
     private readonly ClusterConflictReporter _conflictReporter;
     private readonly DeletedFileMonitor? _deletedFileMonitor;
+    private readonly LogSpaceMonitor _logSpaceMonitor;
     private ITimer? _tickTimer;
-
-    // Owned by the timer: when it last tried to free space for the log, and whether the shortage has been logged.
-    private readonly OptionalTimestamp _diskSpaceCheckedAt = new();
-    private bool _isLogOutOfRoom;
 
     /// <summary>Creates a host over an open directory and log, and owns them from then on. Nothing runs before <see cref="Start"/>.</summary>
     public HostRuntime(
@@ -81,7 +76,18 @@ internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
         try
         {
             Discovery = options.UsesDiscovery ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflictReporter) : null;
-            Transport = OpenTransport(options, listener, additionalListeners);
+            HostTransportFactory transports = new(options, Services, Scheduler, FindGroup)
+            {
+                Loop = Loop,
+                Peers = Peers,
+                Discovery = Discovery,
+                IdentityTracker = IdentityTracker,
+                Links = Links,
+                QueueBytesMax = MemoryBudget.SendQueuesBytesMax,
+                GetOperatorHandler = () => OperatorRequestHandler,
+                OnUnhandledError = FaultAllGroups,
+            };
+            Transport = transports.Open(listener, additionalListeners);
         }
         catch
         {
@@ -100,6 +106,7 @@ internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
         {
             PostTogether = Loop.PostTogether,
         };
+        _logSpaceMonitor = new LogSpaceMonitor(log, LogWriteWorker, Services, ReclaimDiskSpace);
         if (directory.CreateDeletedFileDetector(log, () => Groups.Select(static group => group.OpenStateFile).OfType<string>()) is { } detector)
             _deletedFileMonitor = new DeletedFileMonitor(detector, WorkThreads, _clock);
         Metrics.RegisterGauges(this);
@@ -359,25 +366,13 @@ internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
         LogCompactor?.QueueCompactionIfLogChanged();
         StateMachineReadThreads.AddThreadIfBlocked();
         _deletedFileMonitor?.Tick();
-        if (_isLogOutOfRoom || !Log.HasRoom)
-            FreeLogSpace();
+        _logSpaceMonitor.Tick();
     }
 
-    // Checkpoints let the log release entries and reuse their space.
-    private void FreeLogSpace()
+    private void ReclaimDiskSpace()
     {
-        if (_isLogOutOfRoom == Log.HasRoom)
-        {
-            _isLogOutOfRoom = !Log.HasRoom;
-            Services.LogDiskSpaceChange(_isLogOutOfRoom ? "the log has no space for its next segment" : null);
-        }
-        if (!_isLogOutOfRoom || _diskSpaceCheckedAt.Elapsed(_clock) < DiskSpaceCheckInterval)
-            return;
-        _diskSpaceCheckedAt.SetToNow(_clock);
         foreach (IHostedGroup group in Groups)
             group.ReclaimDiskSpace();
-        if (!LogWriteWorker.IsDiskFull)
-            LogWriteWorker.ReserveSegmentSpace();
     }
 
     private void ReportDiskSpaceChange(NodeId node, string? diskFullReason)
@@ -396,86 +391,4 @@ internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
         Loop.PostToAll(new FaultInput(reason));
         _faultCompletion.TrySetResult(reason);
     }
-
-    private IHostTransport OpenTransport(RaftNodeOptions options, Socket? listener, List<Socket> additionalListeners)
-    {
-        Action<NodeId, EndPoint> onNonPeerConnected = Discovery is { } discovery ? discovery.OnNonPeerConnected : Peers.OnNonPeerConnected;
-        TransportToLoopAdapter receiver = new(Loop, onNonPeerConnected, Metrics, Links, FindGroup)
-        {
-            Formats = options.SupportedLogFormats,
-            OnPeerUnreachable = Peers.OnPeerUnreachable,
-        };
-        if (options.OpenTransport is { } openTransport)
-            return OpenCustomTransport(options, openTransport, receiver);
-        return listener is null && options.Connections is null
-            ? StandaloneTransport.Instance
-            : CreateTcpTransport(options, listener, additionalListeners, receiver);
-    }
-
-    private IHostTransport OpenCustomTransport(RaftNodeOptions options, Func<TransportSetup, ITransport> openTransport, ITransportReceiver receiver)
-    {
-        // The simulator's network models TCP, including its handshake.
-        if (options.TestHooks is not null)
-            return (IHostTransport)Open(receiver);
-        CustomTransportOptions adapterOptions = new()
-        {
-            Self = options.NodeId,
-            UsesLeaseReads = options.LeaseReads,
-            TickInterval = options.TickInterval,
-            ElectionTicks = options.ElectionTicks,
-            RequestTimeout = options.RequestTimeout,
-            Scheduler = Scheduler,
-            Stamps = new StampClock(_clock, Scheduler.NextRandom()),
-            IdentityTracker = IdentityTracker,
-            MembershipHandler = new HostMembershipHandler(FindGroup),
-            Logger = Logger,
-        };
-        return new CustomTransportAdapter(adapterOptions, receiver, Open);
-
-        ITransport Open(ITransportReceiver transportReceiver) => openTransport(new TransportSetup
-        {
-            NodeId = options.NodeId,
-            ClusterId = options.ClusterId,
-            Formats = options.SupportedLogFormats,
-            Members = options.Members,
-            Receiver = transportReceiver,
-            Snapshots = new HostSnapshotSource(WorkThreads, FindGroup),
-            Time = _clock,
-        });
-    }
-
-    private TcpTransport CreateTcpTransport(
-        RaftNodeOptions options, Socket? listener, List<Socket> additionalListeners, TransportToLoopAdapter receiver) => new(
-        new TcpTransportOptions
-        {
-            Self = options.NodeId,
-            ClusterId = options.ClusterId,
-            Peers = options.Members,
-            Formats = options.SupportedLogFormats,
-            UsesLeaseReads = options.LeaseReads,
-            UrgentReceiver = receiver,
-            OnSnapshotBytes = Links.CountBytes,
-            ElectionTimeout = options.TickInterval * options.ElectionTicks,
-            Listener = listener!,
-            ConnectionProvider = options.Connections,
-            Certificates = options.Certificates,
-            SharedSecret = options.SharedSecret,
-            PreviousSharedSecret = options.PreviousSharedSecret,
-            AdditionalListeners = additionalListeners,
-            GetAlternativeAddresses = options.AlternativeAddresses,
-            Snapshots = new HostSnapshotSource(WorkThreads, FindGroup),
-            MembershipHandler = new HostMembershipHandler(FindGroup),
-            GetOperatorHandler = () => OperatorRequestHandler,
-            IdentityTracker = IdentityTracker,
-            DiscoveryHandler = Discovery,
-            AdvertisedAddress = Discovery?.AdvertisedAddress ?? "",
-            QueueBytesMax = MemoryBudget.SendQueuesBytesMax,
-            SilenceTimeout = options.ConnectionIdleTimeout,
-            OutageWarningDelay = options.TickInterval * options.ElectionTicks * AvailabilityWarningTracker.RestartElectionTimeouts,
-            Time = _clock,
-            Logger = Logger,
-            OnUnhandledError = FaultAllGroups,
-            Seed = (ulong)Scheduler.NextRandom(),
-        },
-        receiver);
 }

@@ -13,7 +13,7 @@ internal sealed class MemberListRecorder(GroupId group, HostRuntime host, Member
     /// <inheritdoc cref="Discovery.IPeerFinderHost.FindIdentityOverride"/>
     public long? FindIdentityOverride(Configuration list) => host.JoinedClusters.FindOverride(group, list, self);
 
-    /// <inheritdoc cref="Driver.DriverConnectionOptions.IsInherited"/>
+    /// <inheritdoc cref="Driver.IDriverHost.IsInherited"/>
     public bool IsInherited(Configuration list) => FindIdentityOverride(list) is not null;
 
     /// <inheritdoc cref="MemberListRules.MayCampaignUnrecorded"/>
@@ -33,7 +33,7 @@ internal sealed class MemberListRecorder(GroupId group, HostRuntime host, Member
             host.IdentityTracker.OnConfigurationCommitted(group, list, self.Incarnation, identity);
     }
 
-    /// <inheritdoc cref="Driver.DriverConnectionOptions.BeforeStoringConfiguration"/>
+    /// <inheritdoc cref="Driver.IDriverHost.BeforeStoringConfiguration"/>
     public void BeforeStoring(NodeId sender, Configuration list, bool isLogEmpty)
     {
         long clusterIdentity = host.IdentityTracker.IdentityAccordingTo(sender, group);

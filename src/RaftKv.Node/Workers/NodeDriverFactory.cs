@@ -7,16 +7,19 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Creates a group's drivers from its log and state machine: one at startup, and a new one after each repair or rebuild.</summary>
-internal sealed class NodeDriverFactory(
-    GroupId id, RaftNodeOptions options, HostRuntime host, EntryStore entryStore, StateMachineRunner machineRunner, GroupLogSink logSink,
-    NodeStatusPublisher publisher, GroupDiskSpace diskSpace)
+internal sealed class NodeDriverFactory(GroupParts group)
 {
     private static readonly long DefaultInflightBytesMax = new RaftOptions { Self = default }.InflightBytesMax;
     private static readonly int DefaultMessageBytesMax = new RaftOptions { Self = default }.MessageBytesMax;
 
-    private readonly SplittableRandom _random = new((ulong)host.Scheduler.NextRandom());
-    private readonly BootstrapObjectionMonitor _bootstrapObjections = new(options.NewStoreChecks.FindBootstrapObjection, host.Scheduler);
+    private readonly RaftNodeOptions _options = group.Options;
+    private readonly HostRuntime _host = group.Host;
+    private readonly EntryStore _entryStore = group.EntryStore;
+    private readonly StateMachineRunner _machineRunner = group.MachineRunner;
+    private readonly SplittableRandom _random = new((ulong)group.Host.Scheduler.NextRandom());
+    private readonly BootstrapObjectionMonitor _bootstrapObjections = new(group.Options.NewStoreChecks.FindBootstrapObjection, group.Host.Scheduler);
     private volatile MemberListRecorder _memberLists = null!;
+    private NodeDriver _driver = null!;
 
     /// <summary>Whether this member belonged to the group, according to its own log, when the last driver was created.</summary>
     public bool WasMemberAtDriverCreation { get; private set; }
@@ -30,86 +33,74 @@ internal sealed class NodeDriverFactory(
     /// <summary>The incarnation of the last driver created.</summary>
     public long LastDriverIncarnation { get; private set; }
 
-    /// <inheritdoc cref="DriverErasureOptions.GetErasureReleaseIndex"/>
-    public required Func<LogIndex> GetErasedThroughIndex { get; init; }
-
-    /// <inheritdoc cref="DriverErasureOptions.WitnessEraser"/>
-    public required IWitnessDataEraser WitnessEraser { get; init; }
-
-    /// <inheritdoc cref="DriverDiskSpaceOptions.TakeReleaseRequest"/>
-    public required Func<bool> TakeReleaseRequest { get; init; }
-
-    /// <summary>The state machine, if it is the key-value store's.</summary>
-    public IStoreStateMachine? Store { get; init; }
-
-    /// <inheritdoc cref="DriverConnectionOptions.SharesHost"/>
-    public bool SharesHost { get; init; }
-
     /// <exception cref="RaftKvException"><see cref="StartPolicy"/> refuses the log or the state.</exception>
     public NodeDriver CreateDriver()
     {
         (RecoveryPlan, MarkerFacts markers) = PrepareRecovery();
-        long incarnation = LastDriverIncarnation = entryStore.Incarnation(host.Incarnation);
+        long incarnation = LastDriverIncarnation = _entryStore.Incarnation(_host.Incarnation);
         DataGapTracker? dataGap = FindDataGap(incarnation);
-        bool isIntact = entryStore.Repair.Damage.IsNone && !entryStore.Replacement.IsDistrusted;
+        bool isIntact = _entryStore.Repair.Damage.IsNone && !_entryStore.Replacement.IsDistrusted;
         RaftRestore restoredState = isIntact
-            ? entryStore.Restore(options.NodeId, machineRunner.InitialPosition)
-            : entryStore.Repair.RestoreMeanwhile(machineRunner.InitialPosition);
+            ? _entryStore.Restore(_options.NodeId, _machineRunner.InitialPosition)
+            : _entryStore.Repair.RestoreMeanwhile(_machineRunner.InitialPosition);
         // Each driver gets a new session, so that it does not receive the results of the previous driver's requests.
-        long sessionId = host.Scheduler.NextRandom();
-        machineRunner.Applier.Begin(sessionId, restoredState);
+        long sessionId = _host.Scheduler.NextRandom();
+        _machineRunner.Applier.Begin(sessionId, restoredState);
         SplitBrain.ExamineList(restoredState, isIntact);
-        MemberListRecorder memberLists = _memberLists = new(id, host, new MemberIncarnation(options.NodeId, incarnation), restoredState, markers);
+        MemberListRecorder memberLists = _memberLists =
+            new(group.Id, _host, new MemberIncarnation(_options.NodeId, incarnation), restoredState, markers);
         InitialStateGuard? initialStateGuard = CreateInitialStateGuard(restoredState, markers);
-        RaftCore core = new(CreateCoreOptions(sessionId, incarnation, initialStateGuard, dataGap), restoredState, _random);
-        LogIndex? admittedAt = entryStore.AdmittedAt(options.NodeId, memberLists.IsInherited);
+        RaftCore core = new(CreateCoreOptions(sessionId, incarnation, initialStateGuard), restoredState, _random);
+        LogIndex? admittedAt = _entryStore.AdmittedAt(_options.NodeId, memberLists.IsInherited);
         NodeDriverOptions driverOptions = new()
         {
-            Self = options.NodeId,
-            Group = id,
+            Self = _options.NodeId,
+            Group = group.Id,
             Incarnation = incarnation,
-            Damage = entryStore.Repair.Damage,
-            IsDistrusted = entryStore.Replacement.IsDistrusted,
-            Rebuilds = entryStore.Replacement.Rebuilds,
-            AttestationTicks = machineRunner.SupportsConsistencyChecks ? (int)Math.Ceiling(options.AttestationInterval / options.TickInterval) : 0,
-            ElectionTicks = options.ElectionTicks,
-            HeartbeatTicks = options.HeartbeatTicks,
-            ReplaceVoterTicks = ToUnreachableTimeoutTicks(options.ReplaceVoterAfter),
-            RemoveMemberTicks = ToUnreachableTimeoutTicks(options.RemoveMemberAfter),
+            Damage = _entryStore.Repair.Damage,
+            IsDistrusted = _entryStore.Replacement.IsDistrusted,
+            Rebuilds = _entryStore.Replacement.Rebuilds,
+            AttestationTicks = _machineRunner.SupportsConsistencyChecks ? (int)Math.Ceiling(_options.AttestationInterval / _options.TickInterval) : 0,
+            ElectionTicks = _options.ElectionTicks,
+            HeartbeatTicks = _options.HeartbeatTicks,
+            ReplaceVoterTicks = ToUnreachableTimeoutTicks(_options.ReplaceVoterAfter),
+            RemoveMemberTicks = ToUnreachableTimeoutTicks(_options.RemoveMemberAfter),
             AdmittedAt = admittedAt,
-            IsRemoved = options.AutomaticVoterCount == 0 && admittedAt is not null
-                && entryStore.Repair.IsRemoved(options.NodeId, machineRunner.InitialPosition),
-            Voters = options.AutomaticVoterCount,
-            Zone = options.Zone,
-            MembersChanged = configuration =>
+            IsRemoved = _options.AutomaticVoterCount == 0 && admittedAt is not null
+                && _entryStore.Repair.IsRemoved(_options.NodeId, _machineRunner.InitialPosition),
+            Voters = _options.AutomaticVoterCount,
+            Zone = _options.Zone,
+            Host = new GroupDriverHost(group, core, memberLists, initialStateGuard)
             {
-                initialStateGuard?.OnConfigurationChanged(configuration);
-                memberLists.OnChanged(configuration, core.Leader, startedAsJoiner: isIntact && admittedAt is null);
+                StartedAsJoiner = isIntact && admittedAt is null,
+                FirstLeaderMarker = !_options.UsesDiscovery && restoredState.Last == LogIndex.Zero ? _options.NewStoreChecks.FirstLeader : null,
+                BootstrapObjections = StartFactReader.ReadSetting(_options) == MemberSetting.Listed ? _bootstrapObjections : null,
             },
-            MembersCommitted = memberLists.OnCommitted,
-            Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
-            // A member that is alone has passed the check before it was opened, and one with Peers passes it during discovery.
-            GetBootstrapObjection = StartFactReader.ReadSetting(options) == MemberSetting.Listed ? _bootstrapObjections.GetObjection : null,
-            ElectedFirst = options is { NewStoreChecks.FirstLeader: { } marker, UsesDiscovery: false } && restoredState.Last == LogIndex.Zero
-                ? () => marker.Set(host.RootDirectory)
-                : null,
             Session = sessionId,
-            Time = host.Scheduler,
-            RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),
-            StopTicks = (int)Math.Ceiling(options.StopTimeout / options.TickInterval),
-            MachineDurable = machineRunner.DurablePosition,
-            GivesState = machineRunner.SupportsSnapshots,
-            LogBytesKeptMax = options.LogBytesKeptMax,
-            ReleaseEntriesMin = options.ReleaseEntriesMin,
-            Connections = CreateConnectionOptions(core, memberLists),
-            Autopilot = CreateAutopilotOptions(),
-            Integrity = CreateIntegrityOptions(initialStateGuard, dataGap),
-            DiskSpace = CreateDiskSpaceOptions(),
-            Erasure = CreateErasureOptions(),
+            Time = _host.Scheduler,
+            RequestTicks = (int)Math.Ceiling(_options.RequestTimeout / _options.TickInterval),
+            StopTicks = (int)Math.Ceiling(_options.StopTimeout / _options.TickInterval),
+            MachineDurable = _machineRunner.DurablePosition,
+            GivesState = _machineRunner.SupportsSnapshots,
+            LogBytesKeptMax = _options.LogBytesKeptMax,
+            ReleaseEntriesMin = _options.ReleaseEntriesMin,
+            ReducedLogBytesKeptMax = _options.LogSegmentBytes / 2,
+            IsStandalone = _host.Transport.IsStandalone,
+            SharesHost = group.SharesHost,
+            WasForgotten = group.SharesHost && WalGroupIdMapper.IsForgotten(_host.Log, group.Id),
+            CampaignsAtStartup = _options.AutomaticVoterCount > 0 && _options.ElectionDelayTicks == 0,
+            PodOrdinal = PodOrdinalParser.OrdinalOf(_options),
+            FirstSliceStart = group.Store?.Integrity.NextSliceStart ?? default,
+            Links = _host.Links,
+            SplitBrain = SplitBrain,
+            DataGap = dataGap,
+            WitnessEraser = group.WitnessEraser,
         };
         WasMemberAtDriverCreation = admittedAt is not null || !isIntact;
-        INodeObserver observer = options.TestHooks?.Intercept(publisher, core, driverOptions) ?? publisher;
-        return new NodeDriver(driverOptions, core, logSink, machineRunner.ApplySink, host.Transport, observer);
+        INodeObserver observer = _options.TestHooks?.Intercept(group.Publisher, core, driverOptions) ?? group.Publisher;
+        _driver = new NodeDriver(driverOptions, core, group.LogSink, _machineRunner.ApplySink, _host.Transport, observer);
+        _driver.Start();
+        return _driver;
     }
 
     /// <inheritdoc cref="Discovery.IPeerFinderHost.FindIdentityOverride"/>
@@ -117,16 +108,16 @@ internal sealed class NodeDriverFactory(
 
     private DataGapTracker? FindDataGap(long incarnation)
     {
-        if (options.TestHooks?.IgnoresDataGaps == true)
+        if (_options.TestHooks?.IgnoresDataGaps == true)
             return null;
-        DataGapTracker dataGap = new(options.NodeId, incarnation);
-        LogPosition machineApplied = machineRunner.InitialPosition;
-        dataGap.Examine(entryStore, machineApplied);
+        DataGapTracker dataGap = new(_options.NodeId, incarnation);
+        LogPosition machineApplied = _machineRunner.InitialPosition;
+        dataGap.Examine(_entryStore, machineApplied);
         // A repair may discard the log, and with it the evidence that an earlier release has applied commands beyond the gap.
-        if (!entryStore.Repair.Damage.IsNone && machineApplied != LogPosition.Zero && dataGap.LacksDataIn(entryStore.LatestConfiguration))
-            entryStore.Replacement.Distrust();
+        if (!_entryStore.Repair.Damage.IsNone && machineApplied != LogPosition.Zero && dataGap.LacksDataIn(_entryStore.LatestConfiguration))
+            _entryStore.Replacement.Distrust();
         // A driver that repairs takes no part in Raft, and its successor examines the result.
-        return entryStore.Repair.Damage.IsNone && !entryStore.Replacement.IsDistrusted ? dataGap : null;
+        return _entryStore.Repair.Damage.IsNone && !_entryStore.Replacement.IsDistrusted ? dataGap : null;
     }
 
     private InitialStateGuard? CreateInitialStateGuard(RaftRestore restoredState, MarkerFacts markers)
@@ -134,8 +125,8 @@ internal sealed class NodeDriverFactory(
         if (restoredState.Base.Index > LogIndex.Zero || !(markers.HasInitialState || markers.WasRestored))
             return null;
         InitialStateGuard guard = new(
-            id, restoredState.Configuration.Members(), markers.HasInitialState, machineRunner,
-            reason => NodeLog.InitialStateNotSent(host.Logger, options.NodeId, id, reason));
+            group.Id, restoredState.Configuration.Members(), markers.HasInitialState, _machineRunner,
+            reason => NodeLog.InitialStateNotSent(_host.Logger, _options.NodeId, group.Id, reason));
         foreach (ConfigurationEntry entry in restoredState.Configurations)
             guard.OnConfigurationChanged(entry.Configuration);
         return guard;
@@ -143,106 +134,58 @@ internal sealed class NodeDriverFactory(
 
     private (StartPlan Plan, MarkerFacts Markers) PrepareRecovery()
     {
-        StartPlan plan = entryStore.PrepareStart(
-            options.NodeId, machineRunner.DurablePosition, machineRunner.InitialPosition, machineRunner.SupportsSnapshots);
-        MarkerFacts markers = StartFactReader.ReadMarkers(host.RootDirectory, id, entryStore, host.Incarnation);
-        bool canAskPeers = StartFactReader.MayLackVoters(entryStore, options.NodeId, hasNetwork: !host.Transport.IsStandalone);
+        StartPlan plan = _entryStore.PrepareStart(
+            _options.NodeId, _machineRunner.DurablePosition, _machineRunner.InitialPosition, _machineRunner.SupportsSnapshots);
+        MarkerFacts markers = StartFactReader.ReadMarkers(_host.RootDirectory, group.Id, _entryStore, _host.Incarnation);
+        bool canAskPeers = StartFactReader.MayLackVoters(_entryStore, _options.NodeId, hasNetwork: !_host.Transport.IsStandalone);
         plan = StartPolicy.PlanSecondLeader(markers).Then(StartPolicy.AskBeforeRefusing(plan, canAskPeers));
         if (plan.IsRefusal)
             throw CreateRefusal(plan.Reason);
-        SplitBrain = new SplitBrainRecords(id, host, entryStore, markers, SharesHost)
+        SplitBrain = new SplitBrainRecords(group.Id, _host, _entryStore, markers, group.SharesHost)
         {
             PendingRefusal = plan.Action == StartAction.AskPeers ? CreateRefusal(plan.Reason) : null,
         };
         if (plan.Reason == StartReason.LostState)
         {
             NodeLog.DamageReported(
-                host.Logger, options.NodeId, id, $"{entryStore.StatePath ?? "the state"} is missing or too old for the log",
+                _host.Logger, _options.NodeId, group.Id, $"{_entryStore.StatePath ?? "the state"} is missing or too old for the log",
                 "It rejects requests until the state is rebuilt from another member's.");
         }
         return (plan, markers);
     }
 
     private RaftKvException CreateRefusal(StartReason reason) => reason == StartReason.SecondLeader
-        ? StartRefusals.SecondLeader(host.RootDirectory.Path, options.NodeId, id, SharesHost)
-        : entryStore.CreateRefusal(reason, machineRunner.InitialPosition);
+        ? StartRefusals.SecondLeader(_host.RootDirectory.Path, _options.NodeId, group.Id, group.SharesHost)
+        : _entryStore.CreateRefusal(reason, _machineRunner.InitialPosition);
 
     // At least two election timeouts, because a shorter outage may be only a process pause.
     private long ToUnreachableTimeoutTicks(TimeSpan timeout) =>
-        Math.Max((long)Math.Ceiling(timeout / options.TickInterval), 2L * options.ElectionTicks);
+        Math.Max((long)Math.Ceiling(timeout / _options.TickInterval), 2L * _options.ElectionTicks);
 
-    private DriverConnectionOptions CreateConnectionOptions(RaftCore core, MemberListRecorder memberLists) => new()
+    private RaftOptions CreateCoreOptions(long sessionId, long incarnation, InitialStateGuard? initialStateGuard) => new()
     {
-        IsStandalone = host.Transport.IsStandalone,
-        SharesHost = SharesHost,
-        Links = host.Links,
-        WasForgotten = SharesHost && WalGroupIdMapper.IsForgotten(host.Log, id),
-        TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
-        IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
-        MayLackLeaseReads = options.LeaseReads ? host.Transport.MayLackLeaseReads : null,
-        BeforeStoringConfiguration = (sender, list) => memberLists.BeforeStoring(sender, list, isLogEmpty: core.Status.Last.Index == LogIndex.Zero),
-        IsInherited = memberLists.IsInherited,
-    };
-
-    private DriverAutopilotOptions CreateAutopilotOptions() => new()
-    {
-        CampaignsAtStartup = options.AutomaticVoterCount > 0 && options.ElectionDelayTicks == 0,
-        PodOrdinal = PodOrdinalParser.OrdinalOf(options),
-    };
-
-    private DriverIntegrityOptions CreateIntegrityOptions(InitialStateGuard? initialStateGuard, DataGapTracker? dataGap) => new()
-    {
-        DataGap = dataGap,
-        SetLogAndStateAside = logSink.SetLogAndStateAside,
-        SplitBrain = SplitBrain,
-        RefuseEmptyMember = initialStateGuard is null ? null : initialStateGuard.RefuseEmptyMember,
-        FirstSliceStart = Store?.Integrity.NextSliceStart ?? default,
-        GetStateDamage = Store is null ? null : () => machineRunner.StateCorruptionError,
-        IsApplyHalted = () => machineRunner.IsHaltedForRepair,
-        GetPartialRestoreReason = Store is null ? null : () => Store.RestoreGate.PartialRestoreReason,
-    };
-
-    private DriverDiskSpaceOptions CreateDiskSpaceOptions() => new()
-    {
-        IsLogOrStateOutOfRoom = () => diskSpace.IsLogOrStateOutOfRoom,
-        ShouldKeepLessLog = () => diskSpace.ShouldKeepLessLog,
-        TakeReleaseRequest = TakeReleaseRequest,
-        ReducedLogBytesKeptMax = options.LogSegmentBytes / 2,
-        GetLogFullReason = () => host.LogWriteWorker.DiskFullReason,
-        IsWaitingForSnapshotSpace = Store is null ? null : () => Store.Snapshots.IsWaitingForSnapshotSpace,
-    };
-
-    private DriverErasureOptions CreateErasureOptions() => new()
-    {
-        GetErasureReleaseIndex = GetErasedThroughIndex,
-        WitnessEraser = WitnessEraser,
-        CreateMemberRemovalCommand = Store is null ? null : Store.Erasure.CreateMemberRemovalCommand,
-    };
-
-    private RaftOptions CreateCoreOptions(long sessionId, long incarnation, InitialStateGuard? initialStateGuard, DataGapTracker? dataGap) => new()
-    {
-        Self = options.NodeId,
-        Group = id,
+        Self = _options.NodeId,
+        Group = group.Id,
         Session = sessionId,
         Incarnation = incarnation,
-        GroupIdentity = host.Scheduler.NextRandom() | 1,
+        GroupIdentity = _host.Scheduler.NextRandom() | 1,
         MayCampaignUnrecorded = _memberLists.MayCampaignUnrecorded,
-        MayLead = () => dataGap is not { HasGap: true },
-        ElectionTicks = options.ElectionTicks,
-        HeartbeatTicks = options.HeartbeatTicks,
-        ElectionDelayTicks = options.ElectionDelayTicks,
-        LeaseReads = options.LeaseReads,
-        Formats = options.SupportedLogFormats,
-        RaisesFormat = options.ActivatesFormats,
-        QuiesceTicks = options.QuiesceTicks,
-        MessageBytesMax = options.TestHooks?.MessageBytesMax ?? DefaultMessageBytesMax,
+        MayLead = () => _driver.Serving.MayLead,
+        ElectionTicks = _options.ElectionTicks,
+        HeartbeatTicks = _options.HeartbeatTicks,
+        ElectionDelayTicks = _options.ElectionDelayTicks,
+        LeaseReads = _options.LeaseReads,
+        Formats = _options.SupportedLogFormats,
+        RaisesFormat = _options.ActivatesFormats,
+        QuiesceTicks = _options.QuiesceTicks,
+        MessageBytesMax = _options.TestHooks?.MessageBytesMax ?? DefaultMessageBytesMax,
         EntryBytesMax = Command.ConfigurablePayloadBytesMax + CommandEnvelopeCodec.HeaderBytes,
-        PendingReadsMax = options.PendingReadsMax,
-        ForwardedProposalsMax = options.PendingProposalsMax,
+        PendingReadsMax = _options.PendingReadsMax,
+        ForwardedProposalsMax = _options.PendingProposalsMax,
         NeedsInitialSnapshot = initialStateGuard is null ? null : initialStateGuard.NeedsSnapshot,
         AdmitsForwardedProposal = envelope =>
-            Store is null || Store.RestoreGate.AdmitsForwardedCommand(envelope[Math.Min(envelope.Length, CommandEnvelopeCodec.HeaderBytes)..]),
+            group.Store?.RestoreGate.AdmitsForwardedCommand(envelope[Math.Min(envelope.Length, CommandEnvelopeCodec.HeaderBytes)..]) != false,
         // A follower with the same memory budget would drop anything beyond this, and all later entries would have to be reread and resent.
-        InflightBytesMax = Math.Min(DefaultInflightBytesMax, host.MemoryBudget.EntryLimiter.SingleGroupUnwrittenBytesMax),
+        InflightBytesMax = Math.Min(DefaultInflightBytesMax, _host.MemoryBudget.EntryLimiter.SingleGroupUnwrittenBytesMax),
     };
 }

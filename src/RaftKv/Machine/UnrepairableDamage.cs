@@ -9,7 +9,8 @@ internal static class UnrepairableDamage
 {
     /// <summary>Describes the damage and its remedy. Returns null if no damage is known, or if the member can be rebuilt.</summary>
     public static string? Describe(IRaftNode node, MvccStore store) =>
-        store.CorruptionError is { } damage && !RepairCoordinator.HasOtherVoterWithData(node.Status.Raft.Configuration, node.Status.NodeId)
+        store.CorruptionError is { } damage
+        && !StateDivergenceDetector.HasOtherVoterWithData(node.Status.Raft.Configuration, node.Status.NodeId)
             ? $"The store is damaged: {damage.Message}. {NodeErrorFactory.OnlyCopyAdvice}."
             : null;
 }

@@ -9,10 +9,7 @@ public sealed class LogRetentionPolicyTests
 {
     private static readonly LogIndex Last = new(10);
 
-    private bool _isShort;
-    private bool _isLow;
-    private bool _isReleaseRequested;
-    private LogIndex _erased;
+    private readonly StubDriverHost _host = new();
     private PeerStatus[] _followers = [];
 
     [Theory]
@@ -32,7 +29,7 @@ public sealed class LogRetentionPolicyTests
     public void A_request_of_the_shared_log_waits_for_a_lagging_member_and_releases_only_what_that_member_has(bool givesState)
     {
         LogRetentionPolicy retention = Applied(100, givesState);
-        _isReleaseRequested = true;
+        _host.IsReleaseRequested = true;
         Assert.Null(retention.TryBeginRelease(Last, nowTick: 1));
 
         retention.OnPeerApplied(new NodeId(3), new LogIndex(2));
@@ -44,7 +41,7 @@ public sealed class LogRetentionPolicyTests
     {
         LogRetentionPolicy retention = Applied(100, givesState: true);
         retention.OnPeerApplied(new NodeId(3), new LogIndex(2));
-        _isShort = true;
+        _host.IsLogOrStateOutOfRoom = true;
 
         Assert.Equal(new LogIndex(2), retention.TryBeginRelease(Last, nowTick: 1));
     }
@@ -56,7 +53,7 @@ public sealed class LogRetentionPolicyTests
     {
         LogRetentionPolicy retention = Applied(100, givesState);
         Assert.Null(retention.TryBeginRelease(Last, nowTick: 100));
-        _isShort = true;
+        _host.IsLogOrStateOutOfRoom = true;
 
         Assert.Null(retention.TryBeginRelease(Last, nowTick: 120));
         Assert.Equal(givesState ? Last : null, retention.TryBeginRelease(Last, nowTick: 121));
@@ -67,7 +64,7 @@ public sealed class LogRetentionPolicyTests
     {
         LogRetentionPolicy retention = Applied(1 << 20, givesState: true);
         Assert.Null(retention.TryBeginRelease(Last, nowTick: 1));
-        _isLow = true;
+        _host.ShouldKeepLessLog = true;
 
         Assert.InRange(retention.TryBeginRelease(Last, nowTick: 2)!.Value.Value, 5, 9);
     }
@@ -80,7 +77,7 @@ public sealed class LogRetentionPolicyTests
         retention.OnPeerApplied(new NodeId(3), Last);
         Assert.Null(retention.TryBeginRelease(Last, nowTick: 100));
         Assert.False(snapshot.IsCancelled);
-        _isLow = true;
+        _host.ShouldKeepLessLog = true;
 
         Assert.Equal(Last, retention.TryBeginRelease(Last, nowTick: 101));
         Assert.True(snapshot.IsCancelled);
@@ -116,7 +113,7 @@ public sealed class LogRetentionPolicyTests
         OpenSnapshot snapshot = new();
         LogRetentionPolicy retention = Applied(100, givesState: true, snapshot);
         Assert.Null(retention.TryBeginRelease(Last, nowTick: 1));
-        _erased = Last;
+        _host.ErasureReleaseIndex = Last;
 
         Assert.Equal(Last, retention.TryBeginRelease(Last, nowTick: 2));
         Assert.True(snapshot.IsCancelled);
@@ -132,7 +129,7 @@ public sealed class LogRetentionPolicyTests
     [Fact]
     public void A_responsive_follower_does_not_delay_an_erasure()
     {
-        _erased = Last;
+        _host.ErasureReleaseIndex = Last;
 
         Assert.Equal(Last, AppliedAfterTransfer(match: 6).TryBeginRelease(Last, nowTick: 1000));
     }
@@ -140,7 +137,7 @@ public sealed class LogRetentionPolicyTests
     [Fact]
     public void A_responsive_follower_retains_no_extra_log_while_disk_space_is_low()
     {
-        _isLow = true;
+        _host.ShouldKeepLessLog = true;
 
         Assert.Equal(new LogIndex(9), AppliedAfterTransfer(match: 6).TryBeginRelease(Last, nowTick: 1000));
     }
@@ -164,14 +161,8 @@ public sealed class LogRetentionPolicyTests
             Session = 1,
             GivesState = givesState,
             LogBytesKeptMax = keptBytesMax,
-            DiskSpace = new()
-            {
-                ReducedLogBytesKeptMax = 3 << 20,
-                IsLogOrStateOutOfRoom = () => _isShort,
-                ShouldKeepLessLog = () => _isLow,
-                TakeReleaseRequest = () => Interlocked.Exchange(ref _isReleaseRequested, false),
-            },
-            Erasure = new() { GetErasureReleaseIndex = () => _erased },
+            ReducedLogBytesKeptMax = 3 << 20,
+            Host = _host,
         };
         LogRetentionPolicy retention = new(options, core.Status, () => _followers);
         if (sent is not null)

@@ -31,7 +31,8 @@ public sealed class HeartbeatCopyTests
         {
             RaftRestore restored = new() { Configuration = Configuration.Of(1, 2) };
             RaftCore core = new(new RaftOptions { Self = Self, Session = 1, QuiesceTicks = 20 }, restored, new SplittableRandom(5));
-            Driver = new NodeDriver(new NodeDriverOptions { Self = Self, Session = 1 }, core, this, this, this, this);
+            Driver = new NodeDriver(new NodeDriverOptions { Self = Self, Session = 1, Host = Host }, core, this, this, this, this);
+            Driver.Start();
         }
 
         public override NodeDriver Driver { get; }

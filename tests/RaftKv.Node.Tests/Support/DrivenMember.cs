@@ -18,6 +18,8 @@ internal abstract class DrivenMember : ILogSink, IApplySink, ITransport, INodeOb
 
     public ListMachine Machine { get; } = new();
 
+    public StubDriverHost Host { get; } = new();
+
     bool ITransport.KeepsMessages => KeepsMessages;
 
     protected virtual bool KeepsMessages => true;
@@ -59,6 +61,8 @@ internal abstract class DrivenMember : ILogSink, IApplySink, ITransport, INodeOb
     void ILogSink.ReleaseDamage(LogPosition machine) => throw Unexpected();
 
     void ILogSink.BeginAnew(LogPosition machine) => throw Unexpected();
+
+    void ILogSink.SetLogAndStateAside() => throw Unexpected();
 
     void IApplySink.Install(LogPosition position, LogFormat format, bool hasState) => throw Unexpected();
 

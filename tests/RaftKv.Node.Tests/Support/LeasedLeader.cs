@@ -25,10 +25,12 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
         RaftRestore restored = new() { Configuration = Configuration.Of(1, 2) };
         RaftCore core = new(new RaftOptions { Self = Self, Session = 1, LeaseReads = true }, restored, new SplittableRandom(5));
         _applier = new CommandApplier(Machine, Self, session: 1, LogIndex.Zero);
-        Driver = new NodeDriver(new NodeDriverOptions { Self = Self, Session = 1 }, core, this, this, this, this);
+        Driver = new NodeDriver(new NodeDriverOptions { Self = Self, Session = 1, Host = Host }, core, this, this, this, this);
+        Driver.Start();
         NodeStatusPublisher publisher = new(new LineLogger().CreateLogger(""), _metrics, Self, default);
         _runner = new GroupDriverRunner(
-            () => Driver, static _ => null, publisher, () => 0, new LeaderLeaseClock(time, tick), new EntryMemoryLimiter(1 << 20, 1 << 20, 1 << 10));
+            () => Driver, static _ => null, new GroupStatusReporter(publisher, () => 0),
+            new GroupMemoryShare(new EntryMemoryLimiter(1 << 20, 1 << 20, 1 << 10), testHooks: null), new LeaderLeaseClock(time, tick));
         _runner.PublishStatus();
     }
 

@@ -22,7 +22,8 @@ internal sealed class LoneLeader : DrivenMember
         RaftOptions options = new() { Self = self, Session = Session, EntryWindowBytes = 128 * 1024 };
         RaftCore core = new(options, restored, new SplittableRandom(1));
         _applier = new CommandApplier(Machine, self, Session, LogIndex.Zero);
-        Driver = new NodeDriver(new NodeDriverOptions { Self = self, Session = Session }, core, this, this, this, this);
+        Driver = new NodeDriver(new NodeDriverOptions { Self = self, Session = Session, Host = Host }, core, this, this, this, this);
+        Driver.Start();
         Driver.Pump();
     }
 

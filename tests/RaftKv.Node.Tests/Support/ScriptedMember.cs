@@ -28,9 +28,10 @@ internal sealed class ScriptedMember : DrivenMember
             AdmittedAt = isInitialMember ? LogIndex.Zero : null,
             Session = Session,
             IsDistrusted = isDistrusted,
-            MembersChanged = members => Peers = members,
+            Host = Host,
         };
         Driver = new NodeDriver(options, core, this, this, this, this);
+        Driver.Start();
     }
 
     public static NodeId Self => new(1);
@@ -51,7 +52,7 @@ internal sealed class ScriptedMember : DrivenMember
     public bool FailsFetches { get; init; } = true;
 
     /// <summary>The members whose addresses the transport was given last.</summary>
-    public Configuration Peers { get; private set; } = Configuration.Empty;
+    public Configuration Peers => Host.Members!;
 
     public ProposeRequest LastForwarded => Sent.OfType<ProposeRequest>().Last();
 

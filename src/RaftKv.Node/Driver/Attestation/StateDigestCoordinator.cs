@@ -33,7 +33,7 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
     private bool _passLacksMajorityDigest;
 
     // Where the last slice of any leader ended. A new term continues there, because no term may last for a whole pass.
-    private ReadOnlyMemory<byte> _resumeSliceStart = options.Integrity.FirstSliceStart;
+    private ReadOnlyMemory<byte> _resumeSliceStart = options.FirstSliceStart;
 
     /// <summary>Whether the members' states differ with no majority. Stays true until a whole pass finds no such slice.</summary>
     public bool StatesDifferWithoutMajority { get; private set; }

@@ -13,6 +13,10 @@ internal sealed class StateDivergenceDetector
     private readonly StateDigestCoordinator _digestCoordinator;
     private readonly LocalDigestVerifier _digestVerifier;
     private int _rebuildsSinceLastMatch;
+    private bool _hasLoggedDamage;
+
+    // Damage that the state machine has reported, and that is to be repaired by a rebuild.
+    private StorageCorruptException? _damage;
 
     public StateDivergenceDetector(DriverContext context, Configuration initialConfiguration)
     {
@@ -23,20 +27,20 @@ internal sealed class StateDivergenceDetector
         SetConfiguration(initialConfiguration);
     }
 
-    /// <summary>The slice in which the local state differs from the majority's, or null.</summary>
-    public AttestedInput? DivergedSlice => _digestVerifier.DivergedSlice;
-
-    /// <summary>Damage that the state machine has reported, and that is to be repaired by a rebuild; null while there is none.</summary>
-    public StorageCorruptException? CorruptionError { get; set; }
-
     /// <summary>Whether the state has diverged or is damaged, so that no request may be served from it.</summary>
-    public bool IsStateDivergedOrCorrupt => DivergedSlice is not null || CorruptionError is not null;
+    public bool IsStateDivergedOrCorrupt => DivergedSlice is not null || _damage is not null;
 
     /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
     public bool StatesDifferWithoutMajority => _digestCoordinator.StatesDifferWithoutMajority;
 
     /// <summary>The number of rebuilds since the whole state last matched the majority's.</summary>
     public int RebuildsSinceLastMatch => _rebuildsSinceLastMatch;
+
+    private AttestedInput? DivergedSlice => _digestVerifier.DivergedSlice;
+
+    /// <summary>Whether another voter stores data, so that it can lead and provide a snapshot.</summary>
+    public static bool HasOtherVoterWithData(Configuration configuration, NodeId self) =>
+        configuration.Members().Any(member => member != self && configuration.IsVoter(member) && !configuration.IsWitness(member));
 
     public void SetConfiguration(Configuration configuration) => _digestCoordinator.SetConfiguration(configuration);
 
@@ -48,43 +52,68 @@ internal sealed class StateDivergenceDetector
     }
 
     /// <summary>Handles a digest that the local state machine has computed.</summary>
-    public void OnLocalDigest(AttestedInput localDigest)
+    public Finding OnLocalDigest(AttestedInput localDigest)
     {
         if (localDigest.Damage is { } damage)
             _context.Observer.StateDamaged(localDigest.Position, damage);
         _digestVerifier.RecordAndSendToLeader(localDigest, _context.State.Leader, _context.State.CurrentTick);
-        CompareWithMajority(localDigest.Position, _digestCoordinator.RecordLocalDigest(localDigest));
+        return CompareWithMajority(localDigest.Position, _digestCoordinator.RecordLocalDigest(localDigest));
     }
 
     /// <summary>Handles a digest or a verdict from another member.</summary>
-    public void OnPeerDigest(NodeId from, AttestationNotice digestMessage)
+    public Finding OnPeerDigest(NodeId from, AttestationNotice digestMessage)
     {
         ReadOnlyMemory<byte> majorityDigest = digestMessage is SliceNotice slice
             ? _digestCoordinator.RecordDigest(from, slice)
             : digestMessage.Digest;
-        CompareWithMajority(digestMessage.Position, majorityDigest);
+        return CompareWithMajority(digestMessage.Position, majorityDigest);
     }
+
+    /// <summary>Asks whether the state machine has found damage.</summary>
+    public Finding CheckForDamage(Configuration configuration)
+    {
+        if (IsStateDivergedOrCorrupt || _context.Host.StateDamage is not { } damage)
+            return default;
+        DamageResponse response =
+            ServingPolicy.RespondToDamage(HasOtherVoterWithData(configuration, _context.Options.Self), _context.Host.IsApplyHalted);
+        bool willRebuild = response == DamageResponse.DistrustState;
+        if (willRebuild || !_hasLoggedDamage)
+            _context.Observer.DamageReported(damage.Message, willRebuild);
+        _hasLoggedDamage = true;
+        if (!willRebuild)
+            return response == DamageResponse.Stop ? Finding.StopFor(NodeErrorFactory.OnlyCopyDamaged(damage)) : default;
+        _damage = damage;
+        return new Finding(FindingKind.StateUntrusted);
+    }
+
+    /// <summary>Returns the error of a member whose state is untrusted again after too many rebuilds.</summary>
+    public RaftKvException CreateRepeatedFailureError() => DivergedSlice is { } slice
+        ? NodeErrorFactory.StateKeepsDiverging(
+            _context.Options.Self, slice.Position, DescribeSlice(slice), isUnreadable: slice.Damage is not null, _rebuildsSinceLastMatch)
+        : NodeErrorFactory.StateRepeatedlyDamaged(_context.Options.Self, _damage!, _rebuildsSinceLastMatch);
 
     /// <summary>Called after a snapshot has replaced the local state.</summary>
     public void OnStateReplaced()
     {
         _digestVerifier.Reset();
-        CorruptionError = null;
+        _damage = null;
     }
 
-    private void CompareWithMajority(LogPosition position, ReadOnlyMemory<byte> majorityDigest)
+    private Finding CompareWithMajority(LogPosition position, ReadOnlyMemory<byte> majorityDigest)
     {
         if (majorityDigest.IsEmpty)
-            return;
-        bool wasConsistent = DivergedSlice is null;
+            return default;
+        (bool wasConsistent, bool wasTrusted) = (DivergedSlice is null, !IsStateDivergedOrCorrupt);
         if (_digestVerifier.CompareWithMajority(position, majorityDigest.Span))
             _context.Observer.StateConfirmed(position);
         else if (wasConsistent && DivergedSlice is { } slice)
             _context.Observer.StateDiverged(slice.Position, DescribeSlice(slice));
-        if (_rebuildsSinceLastMatch == 0 || !_digestVerifier.HasWholeStateMatched)
-            return;
-        _rebuildsSinceLastMatch = 0;
-        _context.LogSink.Trust();
+        if (_rebuildsSinceLastMatch != 0 && _digestVerifier.HasWholeStateMatched)
+        {
+            _rebuildsSinceLastMatch = 0;
+            _context.LogSink.Trust();
+        }
+        return wasTrusted && IsStateDivergedOrCorrupt ? new Finding(FindingKind.StateUntrusted) : default;
     }
 
     /// <summary>Describes a slice by its start, in hexadecimal.</summary>

@@ -136,7 +136,7 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     // The record precedes the change in the log, so no removal can be committed without it.
     private bool TryProposeRemovalRecord(NodeId member, Configuration configuration)
     {
-        if (_options.Erasure.CreateMemberRemovalCommand?.Invoke(member, configuration.AddressOf(member), configuration.Format.Machine)
+        if (_options.Host.CreateMemberRemovalCommand(member, configuration.AddressOf(member), configuration.Format.Machine)
             is not { } command)
             return true;
         Memory<byte> envelope = CommandEnvelopeCodec.CopyPayloadAfterHeader(command, new byte[CommandEnvelopeCodec.HeaderBytes + command.Length]);

@@ -14,8 +14,6 @@ internal sealed class MemberAutopilot(
     private readonly NodeDriverOptions _options = context.Options;
     private LeaderAutopilot? _leaderAutopilot;
     private LeaderHealthReport? _lastLeaderReport;
-    private bool _isDraining;
-    private bool _isStopping;
     private bool _isExitAllowedByLeader;
 
     // The first and the last tick of the current period in which leaders' reports have arrived regularly.
@@ -43,6 +41,10 @@ internal sealed class MemberAutopilot(
 
     private bool HasAutomaticMembership => _options.Voters > 0;
 
+    private bool IsHandingOver => HasAutomaticMembership && context.Lifecycle.HandoverStartTick is not null;
+
+    private bool IsStopping => HasAutomaticMembership && context.Lifecycle.IsStopRequested;
+
     private LeaderHealthReport? CurrentTermLeaderReport =>
         _lastLeaderReport?.Term == context.Core.Term && context.Core.Leader != NodeId.None ? _lastLeaderReport : null;
 
@@ -66,10 +68,10 @@ internal sealed class MemberAutopilot(
     }
 
     private MemberStatusReport LocalReport => new(
-        _options.Session, _isStopping || (_isDraining && LatestConfiguration.IsVoter(_options.Self)), _options.Zone)
+        _options.Session, IsStopping || (IsHandingOver && LatestConfiguration.IsVoter(_options.Self)), _options.Zone)
     {
-        IsDraining = _isDraining && !_isStopping,
-        PodOrdinal = _options.Autopilot.PodOrdinal,
+        IsDraining = IsHandingOver && !IsStopping,
+        PodOrdinal = _options.PodOrdinal,
         UptimeInElectionTimeouts = (ushort)Math.Min(ushort.MaxValue, (context.State.CurrentTick - LeaderContactStartTick) / _options.ElectionTicks),
     };
 
@@ -82,17 +84,17 @@ internal sealed class MemberAutopilot(
     /// <summary>Notifies the leader immediately that the application has begun to shut down but still uses the member.</summary>
     public void OnDraining()
     {
-        if (!HasAutomaticMembership)
+        if (HasAutomaticMembership)
+            ReportShutdown();
+        else
             leadershipTransfer.AttemptTransfer(context.Core);
-        else if (!_isDraining)
-            EnterShutdownPhase(ref _isDraining);
     }
 
     /// <summary>Notifies the leader immediately that a stop was requested, so that the leader does not promote this member.</summary>
     public void OnStopping()
     {
-        if (HasAutomaticMembership && !_isStopping)
-            EnterShutdownPhase(ref _isStopping);
+        if (HasAutomaticMembership)
+            ReportShutdown();
     }
 
     public void OnReport(NodeId from, ReadOnlySpan<byte> bytes)
@@ -122,7 +124,7 @@ internal sealed class MemberAutopilot(
 
         // Report at every tick until the leader responds, and during a shutdown, because the policy waits for those reports. A zone can be reported
         // later. With manual membership, report only to get the cluster's health in response.
-        bool isUrgent = HasAutomaticMembership && (ReportForThisSession is null || _isStopping || _isDraining);
+        bool isUrgent = HasAutomaticMembership && (ReportForThisSession is null || IsStopping || IsHandingOver);
         if (isUrgent || (context.State.CurrentTick % _options.ElectionTicks == 0 && (HasAutomaticMembership || Health is null)))
             SendReportToLeader();
     }
@@ -131,9 +133,8 @@ internal sealed class MemberAutopilot(
         : _leaderAutopilot?.Term == context.Core.Term ? _leaderAutopilot
         : new LeaderAutopilot(context, leadershipTransfer);
 
-    private void EnterShutdownPhase(ref bool phaseFlag)
+    private void ReportShutdown()
     {
-        phaseFlag = true;
         context.Core.Wake();
         SendReportToLeader();
     }
@@ -142,7 +143,7 @@ internal sealed class MemberAutopilot(
     {
         _lastLeaderReport = report;
         _leaderContactPeriod = (LeaderContactStartTick, context.State.CurrentTick);
-        _isExitAllowedByLeader |= _isStopping && report is { MemberMayExit: true } && report.SessionId == _options.Session;
+        _isExitAllowedByLeader |= IsStopping && report is { MemberMayExit: true } && report.SessionId == _options.Session;
         if (HasAutomaticMembership && report is not null)
             _leavingLearners = report.HasNoReplacementVoter ? LatestConfiguration.Learners.ToArray() : null;
     }

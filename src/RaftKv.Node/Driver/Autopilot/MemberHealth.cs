@@ -30,7 +30,7 @@ internal sealed record MemberHealth(NodeId Id, MemberKind Kind)
     /// <summary>For how many ticks this leader has known that the member is stopping.</summary>
     public long StoppingTicks { get; init; }
 
-    /// <inheritdoc cref="DriverAutopilotOptions.PodOrdinal"/>
+    /// <inheritdoc cref="NodeDriverOptions.PodOrdinal"/>
     public int? PodOrdinal { get; init; }
 
     /// <summary>Whether the member is stopping and has been allowed to exit.</summary>

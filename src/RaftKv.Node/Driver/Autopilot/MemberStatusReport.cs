@@ -20,7 +20,7 @@ internal sealed record MemberStatusReport(long SessionId, bool IsStopping, strin
     /// <remarks>A draining member also sets <see cref="IsStopping"/> while it is a voter.</remarks>
     public bool IsDraining { get; init; }
 
-    /// <inheritdoc cref="DriverAutopilotOptions.PodOrdinal"/>
+    /// <inheritdoc cref="NodeDriverOptions.PodOrdinal"/>
     public int? PodOrdinal { get; init; }
 
     /// <summary>For how many election timeouts this process has been in contact with a leader, apart from elections.</summary>

@@ -4,18 +4,18 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Reports each configuration to <see cref="NodeDriverOptions.MembersCommitted"/> once it is known to be committed. A configuration that only a
+/// Reports each configuration to <see cref="IDriverHost.OnMembersCommitted"/> once it is known to be committed. A configuration that only a
 /// deposed leader appended is never reported.
 /// </summary>
 internal sealed class ConfigurationCommitNotifier
 {
-    private readonly Action<Configuration> _onCommitted;
+    private readonly IDriverHost _host;
     private readonly RaftCore _core;
     private LogIndex? _uncommittedConfigIndex;
 
     public ConfigurationCommitNotifier(NodeDriverOptions options, RaftStatus initialStatus, RaftCore core)
     {
-        (_onCommitted, _core) = (options.MembersCommitted ?? (static _ => { }), core);
+        (_host, _core) = (options.Host, core);
         if (initialStatus.Commit > LogIndex.Zero)
             ReportConfigurationAt(initialStatus.Commit);
         if (initialStatus.ConfigurationIndex > initialStatus.Commit)
@@ -39,6 +39,6 @@ internal sealed class ConfigurationCommitNotifier
     {
         Configuration committedConfiguration = _core.ConfigurationAt(commitIndex);
         if (!committedConfiguration.Voters.IsEmpty)
-            _onCommitted(committedConfiguration);
+            _host.OnMembersCommitted(committedConfiguration);
     }
 }

@@ -74,7 +74,7 @@ internal sealed class DuplicateBootstrapGuard
     public void OnLeaderChanged(NodeId leader)
     {
         if (!_hasKnownLeader && leader == _context.Options.Self)
-            _context.Options.ElectedFirst?.Invoke();
+            _context.Host.OnElectedFirst();
         _hasKnownLeader |= leader != NodeId.None;
     }
 
@@ -111,7 +111,7 @@ internal sealed class DuplicateBootstrapGuard
     private bool HasWaited(int electionTimeouts) => _context.State.CurrentTick >= electionTimeouts * _context.Options.ElectionTicks;
 
     private bool IsStillWaitingFor(NodeId member) => !HasWaited(
-        _context.Options.Connections.IsAwaitingHasDataReport?.Invoke(member) == true
+        _context.Host.IsAwaitingHasDataReport(member)
             ? LongWaitElectionTimeouts
             : _unreachableMembers.Contains(member) ? 0 : ResponseWaitElectionTimeouts);
 
@@ -122,9 +122,9 @@ internal sealed class DuplicateBootstrapGuard
     {
         // Check who is awaited before collecting who has data. A handshake updates the two in the opposite order, so no member is missed.
         _awaitedMembers = [.. _membersYetToRespond.Where(IsStillWaitingFor)];
-        foreach (NodeId memberWithData in _isGuardLifted ? [] : _context.Options.Connections.TakeMembersWithData?.Invoke() ?? [])
+        foreach (NodeId memberWithData in _isGuardLifted ? [] : _context.Host.TakeMembersWithData())
             MarkHasData(memberWithData, FirstEntryIndex);
-        string? objection = _isGuardLifted || _membersWithData.Count > 0 ? null : _context.Options.GetBootstrapObjection?.Invoke();
+        string? objection = _isGuardLifted || _membersWithData.Count > 0 ? null : _context.Host.FindBootstrapObjection();
         LogIndex candidateLogIndexMin = _membersWithData.Count > 0
             ? _membersWithData.Values.Max()
             : _awaitedMembers.Length > 0 || objection is not null ? FirstEntryIndex : LogIndex.Zero;
@@ -152,7 +152,7 @@ internal sealed class DuplicateBootstrapGuard
             _initialConfiguration.Voters.Length, _initialConfiguration.Voters.Length - 1 - _membersWithEmptyLog.Count);
         return isQuorumLost || HasWaited(LongWaitElectionTimeouts)
             ? $"{message} If a quorum of the voters has lost its data permanently, no leader can be elected: "
-                + $"{QuorumLossDiagnosis.RecoveryAdvice(survivorText, _context.Options.Connections.SharesHost)}"
+                + $"{QuorumLossDiagnosis.RecoveryAdvice(survivorText, _context.Options.SharesHost)}"
             : message;
     }
 }

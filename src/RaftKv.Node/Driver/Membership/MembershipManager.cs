@@ -119,7 +119,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     /// <summary>Whether the configuration committed at an index removes this member, which was admitted earlier.</summary>
     public bool IsSelfRemovedBy(LogIndex index, Configuration committedConfiguration) =>
         _options.Voters == 0 && _admittedAtIndex is { } admittedAtIndex && index > admittedAtIndex && !committedConfiguration.IsMember(_options.Self)
-        && (_admittingConfiguration is null || !_options.Connections.IsInherited(_admittingConfiguration));
+        && (_admittingConfiguration is null || !_options.Host.IsInherited(_admittingConfiguration));
 
     /// <summary>
     /// Handles another node's membership notice. Returns true if it proves that this member was removed, and completes the requests that this
@@ -280,7 +280,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     {
         bool addsMemberWithData = change.ToMemberChanges(Configuration).Any(step =>
             step.Kind is MemberChangeKind.Join or MemberChangeKind.AddLearner or MemberChangeKind.AddVoter && !Configuration.IsMember(step.Node));
-        return addsMemberWithData ? _options.Integrity.RefuseEmptyMember?.Invoke() : null;
+        return addsMemberWithData ? _options.Host.RefuseEmptyMember() : null;
     }
 
     // A change waits until the previous one has finished, and is then checked against the resulting voters.

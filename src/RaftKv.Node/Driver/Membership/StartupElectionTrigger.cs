@@ -12,7 +12,7 @@ internal sealed class StartupElectionTrigger(DriverContext context, Term startTe
     // The members' ticks are not aligned, so a single tick would not separate two campaigns.
     private const int CampaignStaggerTicks = 2;
 
-    private bool _isDisarmed = !context.Options.Autopilot.CampaignsAtStartup;
+    private bool _isDisarmed = !context.Options.CampaignsAtStartup;
     private int _allVotersConnectedTicks;
 
     public void Tick()

@@ -20,8 +20,7 @@ internal abstract class LogOrStateRepairTask(int electionTicks, NodeId leader)
     /// <summary>Why the task is impossible or unnecessary, or null.</summary>
     public RaftKvException? StopReason { get; protected set; }
 
-    /// <summary>The error that requests get while the task runs.</summary>
-    public abstract RaftKvException RequestRejectionError { get; }
+    public abstract RepairKind Kind { get; }
 
     /// <summary>Ticks since the task began.</summary>
     protected long TicksSinceStart { get; private set; }
@@ -31,6 +30,33 @@ internal abstract class LogOrStateRepairTask(int electionTicks, NodeId leader)
 
     /// <summary>Whether a leader has led for so long since the task began that it must have a quorum without this member.</summary>
     protected bool HasStableLeader => RecentLeader.ReceivedAt - RecentLeader.Since >= StableLeaderElectionTimeouts * electionTicks;
+
+    /// <summary>Handles an input that is no request. It ignores those that only a running core needs.</summary>
+    public Finding Handle(NodeInput input)
+    {
+        switch (input)
+        {
+            case MessagesInput messagesInput:
+                foreach (Message message in messagesInput.Messages)
+                    ObserveRaftMessage(message);
+                break;
+            case TickInput:
+                Tick();
+                break;
+            case RepairHeardInput peerInput:
+                OnPeerMessage(peerInput.From, peerInput.Notice);
+                break;
+            case MembersHeardInput peerInput:
+                OnPeerMessage(peerInput.From, peerInput.Notice);
+                break;
+            case StopInput:
+                return Finding.StopFor(NodeErrorFactory.Stopped());
+            default:
+                OnResponse(input);
+                break;
+        }
+        return Finding.StopFor(StopReason);
+    }
 
     public void Tick()
     {
@@ -57,8 +83,7 @@ internal abstract class LogOrStateRepairTask(int electionTicks, NodeId leader)
     public abstract void OnPeerMessage(NodeId from, MemberNotice message);
 
     /// <summary>Handles a response from the log, the state machine or the transport.</summary>
-    /// <returns>Whether the input belonged to this task.</returns>
-    public abstract bool TryHandleInput(NodeInput input);
+    public abstract void OnResponse(NodeInput input);
 
     /// <summary>Called when the node stops.</summary>
     public virtual void Stop()

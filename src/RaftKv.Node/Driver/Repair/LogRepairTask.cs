@@ -35,7 +35,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     private bool _isWritingRepair;
     private bool _hasTriedLogRelease;
 
-    public override RaftKvException RequestRejectionError => NodeErrorFactory.RepairingLog(StallReason);
+    public override RepairKind Kind => RepairKind.Log;
 
     /// <summary>The way out, once the member has waited too long for a leader. Otherwise null.</summary>
     public string? StallReason { get; private set; }
@@ -95,12 +95,10 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
             StopReason = NodeErrorFactory.RemovedFromCluster(_options.Self);
     }
 
-    public override bool TryHandleInput(NodeInput input)
+    public override void OnResponse(NodeInput input)
     {
-        if (input is not RepairDoneInput repairDone)
-            return false;
-        OnRepairWritten(repairDone.Damage);
-        return true;
+        if (input is RepairDoneInput repairDone)
+            OnRepairWritten(repairDone.Damage);
     }
 
     // The list of members may be lost with the log. The member then cannot tell voters that are down from too few voters, so it keeps waiting.
@@ -109,7 +107,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
         if (!IsIrreparable || !HasTimedOut || RecentLeader.Node != NodeId.None)
             StallReason = null;
         else if (StallReason is null)
-            context.Observer.Stalled(StallReason = NodeErrorFactory.DescribeStalledRepair(_options.Self, _options.Connections.SharesHost));
+            context.Observer.Stalled(StallReason = NodeErrorFactory.DescribeStalledRepair(_options.Self, _options.SharesHost));
     }
 
     private void OnRepairWritten(GroupDamage remainingDamage)
@@ -129,7 +127,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     }
 
     private bool MayHaveQuorumWithout(IReadOnlyCollection<NodeId> members) =>
-        _options.Integrity.SplitBrain is { IsListOutdated: true } || EntryRepair.HasQuorumWithout(configuration, members);
+        _options.SplitBrain is { IsListOutdated: true } || EntryRepair.HasQuorumWithout(configuration, members);
 
     private bool IsIrreparable => _damage.IsDoubtful || _peersWithoutEntries.Count == _peers.Length || (HasStableLeader && HasTimedOut);
 

@@ -6,15 +6,14 @@ namespace RaftKv.Node.Driver;
 /// Gives up a former witness's log and state, after which it rejoins as after a lost disk. The task first only observes whether a leader lasts
 /// without this member, and may be dropped until <see cref="Begin"/>.
 /// </summary>
-internal sealed class SetAsideTask(DriverContext context, Action setLogAndStateAside)
-    : LogOrStateRepairTask(context.Options.ElectionTicks, leader: default)
+internal sealed class SetAsideTask(DriverContext context) : LogOrStateRepairTask(context.Options.ElectionTicks, leader: default)
 {
     // Ticks between the notices that keep the leader from quiescing.
     private const int NoticeIntervalTicks = 5;
 
     private NodeId _lastLeader = context.Core.Leader;
 
-    public override RaftKvException RequestRejectionError => NodeErrorFactory.FormerWitness();
+    public override RepairKind Kind => RepairKind.SetAside;
 
     /// <summary>Whether the other members have shown that they have a quorum.</summary>
     public bool MayBegin => HasStableLeader;
@@ -22,12 +21,11 @@ internal sealed class SetAsideTask(DriverContext context, Action setLogAndStateA
     // An installation without a state waits for the pending batches, and reads the state machine's position for the next driver.
     public void Begin() => context.ApplySink.Install(LogPosition.Zero, LogFormat.First, hasState: false);
 
-    public override bool TryHandleInput(NodeInput input)
+    public override void OnResponse(NodeInput input)
     {
         if (input is MachineInstalledInput)
-            setLogAndStateAside();
+            context.LogSink.SetLogAndStateAside();
         IsFinished |= input is RepairDoneInput;
-        return input is MachineInstalledInput or RepairDoneInput;
     }
 
     public override void OnPeerMessage(NodeId from, RepairNotice message)

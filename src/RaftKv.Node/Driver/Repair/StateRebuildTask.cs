@@ -52,7 +52,7 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
         (_configurationIndex, _snapshotSources) = (membership.ConfigurationIndex, SnapshotSourcesIn(membership.Configuration));
     }
 
-    public override RaftKvException RequestRejectionError => NodeErrorFactory.RebuildingState();
+    public override RepairKind Kind => RepairKind.State;
 
     /// <summary>Marks the state as untrusted, which starts the rebuild. Idempotent.</summary>
     public void BeginRebuild()
@@ -78,7 +78,7 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
             UpdateSnapshotSources(message);
     }
 
-    public override bool TryHandleInput(NodeInput input)
+    public override void OnResponse(NodeInput input)
     {
         switch (input)
         {
@@ -86,26 +86,26 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
                 _snapshotPositionMin = distrustedInput.LogBase;
                 _nextFetchTick = TicksSinceStart + _options.ElectionTicks;
                 FetchIfDue();
-                return true;
+                break;
             case StateInput fetchEvent:
                 if (fetchEvent.Fetch == _fetchId && _isFetchingSnapshot)
                     Handle(fetchEvent);
-                return true;
+                break;
             case InstallBegunInput:
                 _context.ApplySink.Install(_snapshotPosition, _snapshotConfiguration.Format, hasState: true);
-                return true;
+                break;
             case MachineInstalledInput installed:
                 StopReason ??=
                     InstalledStateVerifier.DistrustIfMisplaced(_context, installed, _snapshotPosition, _snapshotConfiguration, _snapshotSender);
                 if (StopReason is null)
                     _context.LogSink.EndInstall();
-                return true;
+                break;
             case InstallEndedInput:
                 (IsFinished, _isInstallingSnapshot) = (true, false);
                 _context.Observer.StateRebuilt(_snapshotPosition);
-                return true;
+                break;
             default:
-                return false;
+                break;
         }
     }
 
@@ -130,7 +130,7 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
         if (SnapshotSourcesIn(announcement.Configuration) is not { Length: > 0 } sources)
             return;
         (_knowsMembers, _configurationIndex, _snapshotSources) = (true, announcement.Index, sources);
-        _options.MembersChanged?.Invoke(announcement.Configuration);
+        _options.Host.OnMembersChanged(announcement.Configuration);
     }
 
     private NodeId[] SnapshotSourcesIn(Configuration configuration) =>
@@ -150,7 +150,7 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
                 _isFetchingSnapshot = false;
                 _isInstallingSnapshot = true;
                 (_snapshotPosition, _snapshotConfiguration) = (fetchedSnapshot.Description.Position, fetchedSnapshot.Description.Configuration);
-                _options.Connections.BeforeStoringConfiguration?.Invoke(RecentLeader.Node, _snapshotConfiguration);
+                _options.Host.BeforeStoringConfiguration(RecentLeader.Node, _snapshotConfiguration);
                 _context.LogSink.BeginInstall(_snapshotPosition, _snapshotConfiguration);
                 break;
             case StateFetchedInput:
@@ -167,7 +167,7 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
     // A member that has just started knows no leader. Before the first fetch it waits for one, unless there is no source at all.
     private void FetchIfDue()
     {
-        if (_options.DiskSpace.IsWaitingForSnapshotSpace?.Invoke() == true)
+        if (_options.Host.IsWaitingForSnapshotSpace)
             return;
         // A member that discarded its log knows no other members until a leader contacts it.
         if (!_knowsMembers)

@@ -44,11 +44,11 @@ internal sealed class PendingNodeRequests(DriverContext context)
     }
 
     /// <summary>Submits all waiting requests to the core.</summary>
-    public void SubmitToCore()
+    public void SubmitToCore(in ServingDecision serving)
     {
         MustResubmitToCore = false;
-        FailAllIfWitness();
-        if (!context.HasDataGap)
+        FailAllIfWitness(serving);
+        if (!serving.HoldsAcceptedRequests)
         {
             Proposals.SubmitUnsent(_core);
             Reads.SubmitUnsent(_core);
@@ -65,21 +65,21 @@ internal sealed class PendingNodeRequests(DriverContext context)
     }
 
     /// <summary>Completes the requests that waited for the newly applied entries.</summary>
-    public void OnApplied(AppliedInput appliedInput)
+    public void OnApplied(AppliedInput appliedInput, in ServingDecision serving)
     {
-        FailAllIfWitness();
-        if (context.HasDataGap)
+        FailAllIfWitness(serving);
+        if (serving.HoldsAcceptedRequests)
             return;
         Proposals.OnApplied(appliedInput);
         Reads.OnApplied(_state.AppliedIndex);
     }
 
     /// <summary>Called after a snapshot has replaced the log. It may include this member's proposals, which then get no result.</summary>
-    public void OnSnapshotInstalled()
+    public void OnSnapshotInstalled(in ServingDecision serving)
     {
-        FailAllIfWitness();
+        FailAllIfWitness(serving);
         Proposals.OnSnapshotInstalled(_state.Leader);
-        if (!context.HasDataGap)
+        if (!serving.HoldsAcceptedRequests)
             Reads.OnApplied(_state.AppliedIndex);
     }
 
@@ -98,10 +98,9 @@ internal sealed class PendingNodeRequests(DriverContext context)
         LeadershipTransfers.FailPendingRequests(reason);
     }
 
-    // A witness applies no commands, so its machine has neither results nor state. Requests may have arrived before it learnt its role.
-    private void FailAllIfWitness()
+    private void FailAllIfWitness(in ServingDecision serving)
     {
-        if (Proposals.Count + Reads.Count == 0 || !_core.ConfigurationAt(_core.Commit).IsWitness(context.Options.Self))
+        if (!serving.FailsAcceptedRequests || Proposals.Count + Reads.Count == 0)
             return;
         Proposals.FailAll(NodeErrorFactory.RejectedByWitness());
         Reads.FailAll(NodeErrorFactory.RejectedByWitness());

@@ -15,10 +15,8 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
 {
     private readonly NodeDriverOptions _options = context.Options;
     private readonly ShutdownPhaseTracker _phaseTracker = new(context, membership);
-    private long? _drainStartTick;
-    private long _gracePeriodEndTick;
-    private bool _isApplicationDrained;
-    private bool _isStopRequested;
+    private readonly MemberLifecycle _lifecycle = context.Lifecycle;
+    private long _shutdownTimeoutTick = long.MaxValue;
     private bool _hasLoggedQuorumWait;
 
     // The term in which this member was the leader at its last tick, or zero if it was not the leader.
@@ -36,9 +34,6 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     /// <summary>Whether the layer above may save its last backup and stop the member. It does that only once.</summary>
     public bool MayBackUpAndStop { get; private set; }
 
-    /// <summary>Whether new requests are refused, because they could be acknowledged after the leader's last backup.</summary>
-    public bool RefusesRequests => _isApplicationDrained && _drainStartTick is not null && !IsLeader;
-
     /// <summary>Whether the last leader has finished and every voter is shutting down, so that the leadership need not move.</summary>
     public bool IsClusterShutdownComplete =>
         HasFinalLeaderFinished && _phaseTracker.Peers.Where(CurrentConfiguration.IsVoter).All(_phaseTracker.IsShuttingDown);
@@ -53,14 +48,16 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
         get
         {
             // Stay for up to half the stop timeout beyond the grace period, which is the time that a store allows for the leader's last backup.
-            if (_drainStartTick is null || NowTick >= _gracePeriodEndTick + (_options.StopTicks / 2) || !IsNeededForQuorum)
+            if (!_lifecycle.IsDraining || NowTick >= GracePeriodEndTick + (_options.StopTicks / 2) || !IsNeededForQuorum)
                 return false;
-            return (NowTick < _gracePeriodEndTick && (AwaitsMoreAnnouncements || DrainingPeers.Any()))
+            return (NowTick < GracePeriodEndTick && (AwaitsMoreAnnouncements || DrainingPeers.Any()))
                 || (IsLeader ? AwaitsFinalBackup : AwaitsLeaderShutdown);
         }
     }
 
     private long NowTick => context.State.CurrentTick;
+
+    private long GracePeriodEndTick => Math.Min(_lifecycle.GracePeriodEndTick, _shutdownTimeoutTick);
 
     private bool IsLeader => context.Core.Role == Role.Leader;
 
@@ -78,15 +75,15 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     // Whether to wait for further shutdown notices, because replicas that are stopped together get their signals moments apart. A member that stops
     // alone waits only briefly for responses: members that are down never respond.
     private bool AwaitsMoreAnnouncements => _phaseTracker.Peers.Any(_phaseTracker.IsShuttingDown)
-        ? !AreAllPeersStopping && NowTick - _drainStartTick < _options.ElectionTicks
-        : _phaseTracker.PeersInPhase(null).Any() && NowTick - _drainStartTick < _options.ElectionTicks / 3;
+        ? !AreAllPeersStopping && NowTick - _lifecycle.DrainStartTick < _options.ElectionTicks
+        : _phaseTracker.PeersInPhase(null).Any() && NowTick - _lifecycle.DrainStartTick < _options.ElectionTicks / 3;
 
     // Whether the leader must stay for the last backup. If it closed too early, it stays until a successor can take over the backup. Otherwise it
     // waits until no transfer is in progress, it has led for a tick (so that the layer above has noticed), and it has applied the drained members'
     // writes.
     private bool AwaitsFinalBackup => MayBackUpAndStop
         ? !_isFinalLeader && BestLeadershipSuccessor != NodeId.None
-        : !_isStopRequested
+        : !_lifecycle.IsStopRequested
             && (requests.LeadershipTransfers.CurrentAttemptTarget != NodeId.None || _termLedAtLastTick != context.Core.Term
                 || context.State.AppliedIndex < _commitIndexAtLastPeerDrain);
 
@@ -102,26 +99,20 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
         .OrderByDescending(static peer => peer.Match).Select(static peer => peer.Peer).FirstOrDefault(NodeId.None);
 
     /// <inheritdoc cref="ApplicationDrainStartedInput"/>
-    public void OnDrainStarted(long graceTicks)
+    public void OnDrainStarted()
     {
-        (_drainStartTick, _gracePeriodEndTick) = (NowTick, NowTick + graceTicks);
+        _shutdownTimeoutTick = long.MaxValue;
         _phaseTracker.Announce(ShutdownPhase.Draining);
     }
 
     /// <inheritdoc cref="ShutdownTimeoutInput"/>
-    public void EndGracePeriod() => _gracePeriodEndTick = Math.Min(_gracePeriodEndTick, NowTick);
-
-    /// <summary>The application has drained.</summary>
-    public void OnApplicationDrained() => _isApplicationDrained = true;
-
-    /// <summary>A stop was requested, so the layer above has nothing more to save.</summary>
-    public void OnStopRequested() => (_isApplicationDrained, _isStopRequested) = (true, true);
+    public void EndGracePeriod() => _shutdownTimeoutTick = Math.Min(_shutdownTimeoutTick, NowTick);
 
     public void OnAnnouncement(NodeId from, ShutdownAnnouncement announcement)
     {
         if (announcement.Phase > ShutdownPhase.Draining && _phaseTracker.PhaseOf(from) != announcement.Phase)
             _commitIndexAtLastPeerDrain = context.Core.Commit;
-        _phaseTracker.OnAnnouncement(from, announcement, responsePhase: _isStopRequested ? ShutdownPhase.Closed : ShutdownPhase.Running);
+        _phaseTracker.OnAnnouncement(from, announcement, responsePhase: _lifecycle.IsStopRequested ? ShutdownPhase.Closed : ShutdownPhase.Running);
     }
 
     public void Tick()
@@ -134,21 +125,21 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     /// <param name="health">The leader's last report. Without a drain, nothing is announced, so only the report shows who is running.</param>
     public void AdvanceShutdown(ClusterHealth? health)
     {
-        if (_isApplicationDrained && !MayBackUpAndStop)
+        if (_lifecycle.IsApplicationDrained && !MayBackUpAndStop)
         {
-            _runningPeersAtClose = _drainStartTick is null && health is not null
+            _runningPeersAtClose = !_lifecycle.IsDraining && health is not null
                 ? [.. _phaseTracker.Peers.Except(health.Absent)]
                 : [.. _phaseTracker.PeersInPhase(ShutdownPhase.Running)];
         }
-        if (!_isApplicationDrained || _drainStartTick is null)
+        if (!_lifecycle.IsApplicationDrained || !_lifecycle.IsDraining)
         {
-            MayBackUpAndStop |= _isApplicationDrained;
+            MayBackUpAndStop |= _lifecycle.IsApplicationDrained;
             return;
         }
 
         if (MustKeepRunning)
             KeepRunningForQuorum();
-        else if (!MayBackUpAndStop || _isStopRequested)
+        else if (!MayBackUpAndStop || _lifecycle.IsStopRequested)
             (MayBackUpAndStop, _isFinalLeader) = (true, _isFinalLeader || (IsLeader && IsNeededForQuorum));
         if (_phaseTracker.LocalPhase != ShutdownPhase.Draining || IsLeader || requests.Proposals.Count == 0)
             _phaseTracker.Announce(PhaseAfterDrain());
@@ -169,13 +160,14 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
 
     private ShutdownPhase PhaseAfterDrain() => !MayBackUpAndStop ? ShutdownPhase.Drained
         : !_isFinalLeader ? ShutdownPhase.Closed
-        : _isStopRequested ? ShutdownPhase.Finished
+        : _lifecycle.IsStopRequested ? ShutdownPhase.Finished
         : ShutdownPhase.Drained;
 
     private void KeepRunningForQuorum()
     {
         _isFinalLeader &= !DrainingPeers.Any() && (IsLeader || _phaseTracker.LocalPhase == ShutdownPhase.Finished);
-        if (MayBackUpAndStop && _isStopRequested && !_isFinalLeader && IsLeader && requests.LeadershipTransfers.CurrentAttemptTarget == NodeId.None)
+        if (MayBackUpAndStop && _lifecycle.IsStopRequested && !_isFinalLeader && IsLeader
+            && requests.LeadershipTransfers.CurrentAttemptTarget == NodeId.None)
             requests.LeadershipTransfers.AttemptTransfer(context.Core, BestLeadershipSuccessor);
         if (_hasLoggedQuorumWait || AwaitsMoreAnnouncements || !DrainingPeers.Any())
             return;

@@ -21,19 +21,15 @@ internal sealed class LogRetentionPolicy
     private readonly Func<IReadOnlyList<PeerStatus>> _getFollowers;
     private readonly int _unresponsiveTicksMax;
     private readonly long _lowSpaceRetainedBytes;
-    private readonly Func<bool>? _shouldKeepLessLog;
-    private readonly Func<bool>? _takeReleaseRequest;
-    private readonly Func<LogIndex>? _getErasureReleaseIndex;
+    private readonly IDriverHost _host;
 
     // One index for every ReleaseBytesMin bytes of unreleased entries.
     private readonly Queue<LogIndex> _releaseBoundaries = [];
-    private readonly Func<bool>? _isLogOrStateOutOfRoom;
     private readonly int _spaceShortageTicksMax;
     private readonly NodeId _self;
     private readonly long _releaseEntriesMin;
     private readonly bool _supportsSnapshots;
     private readonly bool _hasAutomaticMembership;
-    private readonly Func<Configuration, bool> _isInherited;
     private bool _isWitness;
     private bool _isOutsideConfiguration;
     private LogIndex _checkpointIndex;
@@ -48,8 +44,7 @@ internal sealed class LogRetentionPolicy
         _releaseEntriesMin = options.ReleaseEntriesMin;
         _supportsSnapshots = options.GivesState;
         _hasAutomaticMembership = options.Voters > 0;
-        _isInherited = options.Connections.IsInherited;
-        _isLogOrStateOutOfRoom = options.DiskSpace.IsLogOrStateOutOfRoom;
+        _host = options.Host;
         _spaceShortageTicksMax = 2 * options.ElectionTicks;
         _checkpointIndex = options.MachineDurable.Index;
         _releasedThrough = initialStatus.Base.Index;
@@ -57,10 +52,7 @@ internal sealed class LogRetentionPolicy
         _tailForResponsiveFollowers = new LogTailStartEstimator(initialStatus.Applied, options.LogBytesKeptMax);
         _getFollowers = getFollowers;
         _unresponsiveTicksMax = options.ElectionTicks;
-        _shouldKeepLessLog = options.DiskSpace.ShouldKeepLessLog;
-        _takeReleaseRequest = options.DiskSpace.TakeReleaseRequest;
-        _lowSpaceRetainedBytes = options.DiskSpace.ReducedLogBytesKeptMax;
-        _getErasureReleaseIndex = options.Erasure.GetErasureReleaseIndex;
+        _lowSpaceRetainedBytes = options.ReducedLogBytesKeptMax;
         _tailRetainedOnLowSpace = new LogTailStartEstimator(initialStatus.Applied, Math.Min(options.LogBytesKeptMax, _lowSpaceRetainedBytes));
         OutgoingSnapshots = new OutgoingSnapshotTracker(options);
         SetConfiguration(initialStatus.Configuration);
@@ -115,7 +107,7 @@ internal sealed class LogRetentionPolicy
             if (member != _self)
                 _appliedIndexByPeer.TryAdd(member, LogIndex.Zero);
         }
-        _isWitness = configuration.IsWitness(_self) && !_isInherited(configuration);
+        _isWitness = configuration.IsWitness(_self) && !_host.IsInherited(configuration);
         _isOutsideConfiguration = !_hasAutomaticMembership && !configuration.IsMember(_self);
     }
 
@@ -144,7 +136,7 @@ internal sealed class LogRetentionPolicy
     /// <summary>Returns the entry through which to release the log now, or null if a release is not worthwhile.</summary>
     public LogIndex? TryBeginRelease(LogIndex appliedIndex, long nowTick)
     {
-        bool isShortOfSpace = _isLogOrStateOutOfRoom?.Invoke() == true;
+        bool isShortOfSpace = _host.IsLogOrStateOutOfRoom;
         if (!isShortOfSpace)
             _lastTickWithEnoughSpace = nowTick;
         // Without snapshots, a replica that joins automatically needs the whole log.
@@ -160,12 +152,12 @@ internal sealed class LogRetentionPolicy
         // The limit applies to entries kept for other members, in addition to those that the local state machine needs. If the disk stays short of
         // space, none are kept for others. Puts are rejected meanwhile, so the running members have caught up.
         bool retainsNoTail = nowTick - _lastTickWithEnoughSpace > _spaceShortageTicksMax;
-        bool isInOrNearSpaceShortage = isShortOfSpace || _shouldKeepLessLog?.Invoke() == true;
+        bool isInOrNearSpaceShortage = isShortOfSpace || _host.ShouldKeepLessLog;
         LogIndex firstRetainedIndex = !_supportsSnapshots ? LogIndex.Zero
             : retainsNoTail ? releaseThroughIndex
             : isInOrNearSpaceShortage ? _tailRetainedOnLowSpace.TailStartIndex
             : ExtendForResponsiveFollowers(_retainedTail.TailStartIndex);
-        LogIndex erasureReleaseIndex = _getErasureReleaseIndex?.Invoke() ?? LogIndex.Zero;
+        LogIndex erasureReleaseIndex = _host.ErasureReleaseIndex;
         firstRetainedIndex = LogIndex.Max(firstRetainedIndex, erasureReleaseIndex);
         OutgoingSnapshots.CancelOlderThanErasure(erasureReleaseIndex);
         if (LowestPeerAppliedIndex() is { } lowestPeerAppliedIndex)
@@ -174,7 +166,7 @@ internal sealed class LogRetentionPolicy
             releaseThroughIndex, spareBytes: retainsNoTail ? ReleaseBytesMin : isInOrNearSpaceShortage ? _lowSpaceRetainedBytes : null, nowTick);
         if (releaseThroughIndex <= _releasedThrough)
             return null;
-        _isReleasingLogPrefix = _takeReleaseRequest?.Invoke() == true || isInOrNearSpaceShortage || _releasedThrough < erasureReleaseIndex
+        _isReleasingLogPrefix = _host.TakeReleaseRequest() || isInOrNearSpaceShortage || _releasedThrough < erasureReleaseIndex
             || releaseThroughIndex.Value - _releasedThrough.Value >= _releaseEntriesMin
             || (_releaseBoundaries.TryPeek(out LogIndex boundary) && boundary <= releaseThroughIndex);
         return _isReleasingLogPrefix ? releaseThroughIndex : null;

@@ -110,13 +110,13 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
         RaftCore core = context.Core;
         bool mayErase = context.DataGap is { WasWitness: true } gap && !_installer.IsFetching
             && gap.RecordsAsWitness(core.ConfigurationAt(context.State.AppliedIndex)) && gap.RecordsAsWitness(_configuration);
-        context.Options.Erasure.WitnessEraser?.Tick(mayErase, core);
+        context.Options.WitnessEraser?.Tick(mayErase, core);
     }
 
     private void HandleSnapshotOpened(StateOpenedInput openedSnapshot)
     {
         RaftStatus status = context.Core.Status;
-        if (openedSnapshot.Position.Index < status.Base.Index || context.HasDataGap)
+        if (openedSnapshot.Position.Index < status.Base.Index)
         {
             openedSnapshot.Refuse();
             return;

@@ -44,7 +44,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
         if (IsInstalling)
             return;
         // A new member may have the ID of a former cluster's witness, and must not go without state for that reason.
-        if (context.Options.Connections.IsInherited(_core.ConfigurationAt(_core.Commit)))
+        if (context.Host.IsInherited(_core.ConfigurationAt(_core.Commit)))
             request = request with { WithoutState = false };
         // The entries that changed a witness's role are among those that the snapshot replaces.
         if (!request.Configuration.IsWitness(context.Options.Self))
@@ -56,8 +56,8 @@ internal sealed class SnapshotInstaller(DriverContext context)
             BeginInstall(request.AtLeast, request.Configuration, hasState: false);
             return;
         }
-        IWitnessDataEraser? witnessEraser = context.Options.Erasure.WitnessEraser;
-        if (!_isFetching && (context.Options.DiskSpace.IsWaitingForSnapshotSpace?.Invoke() == true || witnessEraser is { IsDiscardingState: true }))
+        IWitnessDataEraser? witnessEraser = context.Options.WitnessEraser;
+        if (!_isFetching && (context.Host.IsWaitingForSnapshotSpace || witnessEraser is { IsDiscardingState: true }))
         {
             // The state machine reports a lack of space itself. The leader repeats its offer with each heartbeat.
             _core.SnapshotFailed();
@@ -147,7 +147,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
         if (!_core.ShouldInstallSnapshot(position))
             return;
         (_snapshotPosition, _snapshotConfiguration, _snapshotHasState, IsInstalling) = (position, configuration, hasState, true);
-        context.Options.Connections.BeforeStoringConfiguration?.Invoke(hasState ? _currentFetch.Leader : _core.Leader, configuration);
+        context.Host.BeforeStoringConfiguration(hasState ? _currentFetch.Leader : _core.Leader, configuration);
         context.LogSink.BeginInstall(position, configuration);
     }
 
@@ -172,7 +172,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
                 sources.Add(member);
         }
         if (_fetchFailureCount > 0)
-            context.Options.MembersChanged?.Invoke(snapshotConfiguration);
+            context.Host.OnMembersChanged(snapshotConfiguration);
         return sources[_fetchFailureCount % sources.Count];
     }
 }

@@ -71,7 +71,7 @@ internal sealed class CustomTransportAdapter : IHostTransport, ITransportReceive
         _membershipServer.ForgetExpiredRequests();
     }
 
-    /// <inheritdoc cref="DriverConnectionOptions.MayLackLeaseReads"/>
+    /// <inheritdoc cref="IDriverHost.MayLackLeaseReads"/>
     public bool MayLackLeaseReads(NodeId node) => _handshake.FindPeer(node) is not { HasLeaseReads: true };
 
     /// <inheritdoc cref="DatagramHandshake.DescribeUnreachablePeers"/>

@@ -1,27 +1,20 @@
 using RaftKv.Node.Driver;
-using RaftKv.Node.Limits;
 using RaftKv.Node.Threads;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Runs one group on the loop: feeds its driver, publishes its status and signals its end. Only the loop calls it.</summary>
+/// <summary>Runs one group on the loop: feeds its driver, replaces it after a repair, and signals its end. Only the loop calls it.</summary>
 /// <param name="createDriver">Creates a driver from the log: at startup, and again after a repair or rebuild.</param>
 /// <param name="beginApply">See <see cref="StateMachineRunner.ScheduleOrReturnApplyWork"/>.</param>
-/// <param name="publisher">Publishes the group's status.</param>
-/// <param name="countWaitingProposals">Counts the proposals that wait for admission.</param>
+/// <param name="status">Publishes the group's status.</param>
+/// <param name="memory">The group's share of the memory for entries.</param>
 /// <param name="leaseClock">The clock for lease reads, or null if they are disabled.</param>
-/// <param name="entryMemoryLimiter">Divides the memory for entries among the cores.</param>
 /// <param name="testHooks">Null outside a simulation.</param>
 internal sealed class GroupDriverRunner(
-    Func<NodeDriver> createDriver, Func<bool, IInlinableWorkItem?> beginApply, NodeStatusPublisher publisher, Func<int> countWaitingProposals,
-    LeaderLeaseClock? leaseClock,
-    EntryMemoryLimiter entryMemoryLimiter, INodeTestHooks? testHooks = null)
+    Func<NodeDriver> createDriver, Func<bool, IInlinableWorkItem?> beginApply, GroupStatusReporter status, GroupMemoryShare memory,
+    LeaderLeaseClock? leaseClock, INodeTestHooks? testHooks = null)
 {
-    // An idle group republishes its status this often, to refresh the state of its peers. The interval deliberately differs from the usual election
-    // timeout, because a leader resets its peers' activity flags at each timeout.
-    private const int StatusRefreshTicks = 7;
-
     private const long MissedTicksMax = 20_000;
 
     // A quiesced group gets its ticks in batches. They cause no work there, and visiting thousands of groups on every tick would cost more than
@@ -33,26 +26,15 @@ internal sealed class GroupDriverRunner(
     private readonly TaskCompletionSource _handOverCompletion = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private NodeDriver _driver = createDriver();
     private ApplicationDrainStartedInput? _drainRequest;
-    private int _ticksSinceStatusPublished;
 
     // Whether the last pump found the group quiesced, and no input has been handled since.
     private bool _isQuiesced;
     private int _deferredTicks;
-    private bool _mustPublishStatus;
-
-    // Whether any input other than a tick has arrived since the status was last published.
-    private bool _hadInputSinceStatusPublished;
 
     // Whether the last pump found the member ready and without work, and only messages have been handled since.
     private bool _isIdle;
     private bool _isFollower;
     private bool _hadMessagesSinceTick;
-
-    private GroupMemoryUsage _memoryUsage;
-    private EntryLimits _entryMemoryLimits;
-
-    // The limits that the current driver has.
-    private EntryLimits? _appliedLimits;
     private bool _isRecovered;
 
     /// <summary>The current driver. Only the loop may use it.</summary>
@@ -61,9 +43,8 @@ internal sealed class GroupDriverRunner(
     /// <summary>Where <see cref="GroupInputSorter"/> last kept this group.</summary>
     public int SorterIndex { get; set; }
 
-    /// <summary>Whether the group's entries are waiting for memory that other groups hold.</summary>
-    public bool IsWaitingForMemory =>
-        entryMemoryLimiter.IsApplyLimitReduced(in _entryMemoryLimits) && _driver is { IsHeldBack: true, StopReason: null };
+    /// <inheritdoc cref="GroupMemoryShare.IsWaiting"/>
+    public bool IsWaitingForMemory => memory.IsWaiting(_driver);
 
     /// <summary>Whether the group is in the loop's queue of groups that wait for memory.</summary>
     public bool IsInMemoryWaitQueue { get; set; }
@@ -123,7 +104,7 @@ internal sealed class GroupDriverRunner(
                 return null;
             }
             PumpDriver();
-            ReportMemoryUsage();
+            memory.ReportUsage(_driver);
             _isRecovered = _isRecovered || _startupReplayTracker.Update(_driver);
             if (_driver.StopReason is not null)
                 inlineWork = beginApply(true);
@@ -138,28 +119,7 @@ internal sealed class GroupDriverRunner(
         return inlineWork;
     }
 
-    public void PublishStatus()
-    {
-        (_mustPublishStatus, _hadInputSinceStatusPublished, _ticksSinceStatusPublished) = (false, false, 0);
-        RaftStatus status = _driver.Status;
-        publisher.Publish(new RaftNodeStatus
-        {
-            NodeId = status.Self,
-            Raft = status,
-            Applied = _driver.Applied,
-            ActiveFormat = _driver.ActiveFormat,
-            PendingProposals = _driver.PendingProposals + countWaitingProposals(),
-            PendingReads = _driver.PendingReads,
-            IsRepairing = _driver.IsRepairing,
-            IsRebuilding = _driver.IsRebuilding,
-            IsPartiallyRestored = _driver.IsPartiallyRestored,
-            IsStateDisputed = _driver.IsStateDisputed,
-            NotReadyReason = _driver.NotReadyReason,
-            Health = _driver.Health,
-            ElectionStallReason = _driver.ElectionStallReason,
-            StopReason = _driver.StopReason,
-        });
-    }
+    public void PublishStatus() => status.Publish(_driver);
 
     private void PumpDriver()
     {
@@ -169,7 +129,7 @@ internal sealed class GroupDriverRunner(
             // to vote.
             if (_driver.Role != Role.Leader)
                 leaseClock?.Restart();
-            ApplyMemoryLimits();
+            memory.ApplyLimits(_driver);
             _driver.Pump();
             if (_driver.IsMended)
                 RestartAfterRepair();
@@ -182,41 +142,24 @@ internal sealed class GroupDriverRunner(
 
     private void PublishChanges()
     {
-        bool isStopped = _driver.StopReason is not null;
-        RaftStatus lastStatus = publisher.Status.Raft;
         _isQuiesced = leaseClock is null && _driver.IsAtRest;
-        bool becameQuiesced = _isQuiesced && !lastStatus.IsQuiesced;
-        if (_mustPublishStatus || publisher.IsStatusOutdated || becameQuiesced || isStopped
-            || lastStatus.Role != _driver.Role || lastStatus.Leader != _driver.Leader || HasHealthChangedSince(publisher.Status))
-        {
-            PublishStatus();
-        }
-        _isIdle = leaseClock is null && _driver.Applied == _driver.Commit && publisher.Status.NotReadyReason is null && _driver.HasNoPendingWork;
+        status.PublishIfChanged(_driver, _isQuiesced);
+        _isIdle = leaseClock is null && _driver.Applied == _driver.Commit && status.IsReady && _driver.HasNoPendingWork;
         _isFollower = _driver.Role == Role.Follower;
 
         if (_driver.HasHandedOverRoles)
             _handOverCompletion.TrySetResult();
-        if (isStopped)
+        if (_driver.StopReason is not null)
             _stopCompletion.TrySetResult();
     }
 
     private void Dispatch(NodeInput input, int count = 1)
     {
-        if (input is TickInput)
-        {
-            RaftNodeStatus lastStatus = publisher.Status;
-            _ticksSinceStatusPublished += count;
-            _mustPublishStatus |= (_ticksSinceStatusPublished >= StatusRefreshTicks && MayStatusHaveChanged(lastStatus))
-                || HasStatusChangedSince(lastStatus);
-        }
-        else
-        {
-            _hadInputSinceStatusPublished = true;
-        }
+        status.OnInput(_driver, input, count);
         bool hasReachedDriver = false;
         try
         {
-            ApplyMemoryLimits();
+            memory.ApplyLimits(_driver);
             for (int i = 0; i < count; i++)
             {
                 testHooks?.BeforeDriverHandlesInput(input);
@@ -234,32 +177,17 @@ internal sealed class GroupDriverRunner(
             if (!hasReachedDriver)
                 Reject(input);
         }
-        ReportMemoryUsage();
+        memory.ReportUsage(_driver);
     }
 
     // A stopped driver fails the request that it is given.
     private void Reject(NodeInput input) => UnhandledErrorReporter.RunEach(() => _driver.Handle(input));
 
-    // Called before each input, because other groups may have taken memory since.
-    private void ApplyMemoryLimits()
-    {
-        _entryMemoryLimits = entryMemoryLimiter.LimitsFor(in _memoryUsage);
-        EntryLimits limits = testHooks?.Intercept(in _entryMemoryLimits) ?? _entryMemoryLimits;
-        if (limits == _appliedLimits)
-            return;
-        _driver.Limit(limits);
-        _appliedLimits = limits;
-    }
-
-    // A stopped driver reports zero, because it is about to be discarded along with its core's entries.
-    private void ReportMemoryUsage() =>
-        entryMemoryLimiter.UpdateUsage(
-            ref _memoryUsage, _driver.StopReason is null ? new GroupMemoryUsage(_driver.HeldBytes, _driver.UnwrittenBytes) : default);
-
     private void RestartAfterRepair()
     {
         _driver = createDriver();
-        (_mustPublishStatus, _appliedLimits) = (true, null);
+        status.OnDriverReplaced();
+        memory.OnDriverReplaced();
         if (_drainRequest is not null)
             _driver.Handle(_drainRequest);
         _driver.Pump();
@@ -274,27 +202,14 @@ internal sealed class GroupDriverRunner(
             _driver.Handle(TickInput.Instance);
     }
 
-    // On a leader, time alone changes which peers count as active, until the group quiesces.
-    private bool MayStatusHaveChanged(RaftNodeStatus lastStatus) =>
-        _hadInputSinceStatusPublished || (_driver.Role == Role.Leader && !lastStatus.Raft.IsQuiesced);
-
-    private bool HasHealthChangedSince(RaftNodeStatus lastStatus) =>
-        lastStatus.IsRebuilding != _driver.IsRebuilding || lastStatus.IsStateDisputed != _driver.IsStateDisputed
-        || lastStatus.IsPartiallyRestored != _driver.IsPartiallyRestored
-        || lastStatus.NotReadyReason != _driver.NotReadyReason || lastStatus.Health != _driver.Health;
-
-    private bool HasStatusChangedSince(RaftNodeStatus lastStatus) =>
-        lastStatus.Raft.Term != _driver.Term || lastStatus.Raft.Commit != _driver.Commit || lastStatus.Applied != _driver.Applied
-        || lastStatus.PendingProposals != _driver.PendingProposals + countWaitingProposals() || lastStatus.PendingReads != _driver.PendingReads;
-
     // An exception here is a bug. It stops the group but not the process.
     private void StopWithError(Exception error) => UnhandledErrorReporter.RunEach(() => _driver.Stop(NodeErrorFactory.FromWorkerException(error)));
 
-    // The driver may be too broken to describe itself. Callers must still see that the group has stopped, and be able to close it.
+    // Callers must still see that the group has stopped, and be able to close it.
     private void StopWithLastStatus(Exception error) => UnhandledErrorReporter.RunEach(
         () => StopWithError(error),
-        ReportMemoryUsage,
-        () => publisher.Publish(publisher.Status.AsStopped(_driver.StopReason!)),
+        () => memory.ReportUsage(_driver),
+        () => status.PublishAsStopped(_driver.StopReason!),
         _startupReplayTracker.Complete,
         () => _handOverCompletion.TrySetResult(),
         () => _stopCompletion.TrySetResult());

@@ -140,7 +140,7 @@ internal sealed class StateMachineRunner
 
     // The driver finds the damage with its next tick, and rebuilds the state.
     private bool IsRepairable(Exception error) => error.GetBaseException() is StorageCorruptException && StateCorruptionError is not null
-        && RepairCoordinator.HasOtherVoterWithData(_publisher.Status.Raft.Configuration, _publisher.Status.NodeId);
+        && StateDivergenceDetector.HasOtherVoterWithData(_publisher.Status.Raft.Configuration, _publisher.Status.NodeId);
 
     // Marks a damaged state as untrusted, so that the next start fetches a snapshot, provided that another member stores data.
     private void OnStateMachineError(Exception error)

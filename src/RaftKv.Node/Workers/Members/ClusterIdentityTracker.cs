@@ -177,7 +177,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
             _dialedByMemberWithData.TrySetResult();
     }
 
-    /// <inheritdoc cref="Driver.DriverConnectionOptions.IsAwaitingHasDataReport"/>
+    /// <inheritdoc cref="Driver.IDriverHost.IsAwaitingHasDataReport"/>
     public bool IsHandshakePending(NodeId member)
     {
         lock (_lock)

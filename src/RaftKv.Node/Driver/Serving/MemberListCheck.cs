@@ -1,0 +1,13 @@
+namespace RaftKv.Node.Driver;
+
+/// <summary>Whether a member may rely on the list of members in its log.</summary>
+internal enum MemberListCheck : byte
+{
+    Trusted,
+
+    /// <summary>The list may be outdated, and the peers are being asked.</summary>
+    Pending,
+
+    /// <summary>A peer has proved that the list is outdated.</summary>
+    Outdated,
+}
