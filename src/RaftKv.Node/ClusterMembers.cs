@@ -1,5 +1,5 @@
 using System.Net;
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Workers;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;

@@ -36,10 +36,10 @@ internal interface ILocalRaftNode : IRaftNode
     /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
     Task PrepareStopAsync(TimeSpan gracePeriod);
 
-    /// <inheritdoc cref="Driver.ApplicationDrainedInput"/>
+    /// <inheritdoc cref="Driver.Inputs.ApplicationDrainedInput"/>
     Task WaitUntilMayCloseAsync();
 
-    /// <inheritdoc cref="Driver.ShutdownTimeoutInput"/>
+    /// <inheritdoc cref="Driver.Inputs.ShutdownTimeoutInput"/>
     void EndShutdownGracePeriod();
 
     /// <summary>Describes what is known about why there is no leader.</summary>

@@ -1,3 +1,4 @@
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;

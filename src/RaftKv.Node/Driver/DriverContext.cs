@@ -1,3 +1,4 @@
+using RaftKv.Node.Driver.Serving;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 

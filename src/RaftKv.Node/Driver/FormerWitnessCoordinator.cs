@@ -1,3 +1,9 @@
+using RaftKv.Node.Driver.Autopilot;
+using RaftKv.Node.Driver.Membership;
+using RaftKv.Node.Driver.Repair;
+using RaftKv.Node.Driver.Requests;
+using RaftKv.Node.Driver.Serving;
+using RaftKv.Node.Notices;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;

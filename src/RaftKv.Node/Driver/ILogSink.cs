@@ -1,3 +1,5 @@
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Notices;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 

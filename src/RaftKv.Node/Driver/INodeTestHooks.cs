@@ -1,3 +1,4 @@
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft;
 using RaftKv.Storage.Wal;
 

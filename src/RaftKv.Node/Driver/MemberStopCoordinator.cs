@@ -1,3 +1,9 @@
+using RaftKv.Node.Driver.Autopilot;
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.Membership;
+using RaftKv.Node.Driver.Requests;
+using RaftKv.Node.Driver.Serving;
+using RaftKv.Node.Driver.Shutdown;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;

@@ -1,3 +1,12 @@
+using RaftKv.Node.Driver.Attestation;
+using RaftKv.Node.Driver.Autopilot;
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.Membership;
+using RaftKv.Node.Driver.Requests;
+using RaftKv.Node.Driver.Serving;
+using RaftKv.Node.Driver.Shutdown;
+using RaftKv.Node.Driver.StateTransfer;
+using RaftKv.Node.Notices;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;

@@ -1,3 +1,5 @@
+using RaftKv.Node.Driver.Membership;
+using RaftKv.Node.Driver.Requests;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;

@@ -1,3 +1,7 @@
+using RaftKv.Node.Driver.Attestation;
+using RaftKv.Node.Driver.Membership;
+using RaftKv.Node.Driver.Requests;
+using RaftKv.Node.Driver.StateTransfer;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 

@@ -1,3 +1,5 @@
+using RaftKv.Node.Driver.Requests;
+using RaftKv.Node.Driver.StateTransfer;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;

@@ -1,3 +1,8 @@
+using RaftKv.Node.Driver.Autopilot;
+using RaftKv.Node.Driver.Membership;
+using RaftKv.Node.Driver.Repair;
+using RaftKv.Node.Driver.Requests;
+using RaftKv.Node.Driver.Serving;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 

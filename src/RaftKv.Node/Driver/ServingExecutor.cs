@@ -1,4 +1,10 @@
 using System.Diagnostics;
+using RaftKv.Node.Driver.Attestation;
+using RaftKv.Node.Driver.Membership;
+using RaftKv.Node.Driver.Repair;
+using RaftKv.Node.Driver.Requests;
+using RaftKv.Node.Driver.Serving;
+using RaftKv.Node.Driver.StateTransfer;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 

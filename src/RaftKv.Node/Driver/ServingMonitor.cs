@@ -1,3 +1,7 @@
+using RaftKv.Node.Driver.Attestation;
+using RaftKv.Node.Driver.Repair;
+using RaftKv.Node.Driver.Serving;
+using RaftKv.Node.Driver.StateTransfer;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 

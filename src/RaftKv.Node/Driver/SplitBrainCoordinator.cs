@@ -1,3 +1,7 @@
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.Membership;
+using RaftKv.Node.Driver.Serving;
+using RaftKv.Node.Driver.SplitBrain;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;

@@ -1,7 +1,8 @@
+using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Notices;
 
 /// <summary>The response to a <see cref="RepairAsk"/>.</summary>
 /// <param name="group">The group.</param>

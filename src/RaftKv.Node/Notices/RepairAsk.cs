@@ -1,7 +1,8 @@
+using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Notices;
 
 /// <summary>A request for missing entries, sent by a member whose log is damaged.</summary>
 /// <param name="group">The group.</param>

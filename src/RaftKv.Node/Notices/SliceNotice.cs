@@ -1,6 +1,7 @@
+using RaftKv.Node.Driver;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Notices;
 
 /// <summary>A member's digest of a slice, sent to the leader. The digest is empty if the member cannot read its state.</summary>
 /// <param name="group">The group.</param>

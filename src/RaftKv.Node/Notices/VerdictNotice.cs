@@ -1,6 +1,7 @@
+using RaftKv.Node.Driver;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Notices;
 
 /// <summary>The majority's digest, which the leader sends to a member. The majority is counted among the voters that store data.</summary>
 /// <param name="group">The group.</param>

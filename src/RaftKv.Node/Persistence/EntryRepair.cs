@@ -1,4 +1,4 @@
-using RaftKv.Node.Driver;
+using RaftKv.Node.Notices;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;

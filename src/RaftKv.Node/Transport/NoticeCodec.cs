@@ -1,5 +1,6 @@
 using System.Buffers;
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Serving;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Autopilot;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 

@@ -1,4 +1,4 @@
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Start;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;

@@ -1,4 +1,4 @@
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;

@@ -1,5 +1,6 @@
 using RaftKv.Node;
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Transport;
 using RaftKv.Node.Workers;
 using RaftKv.Raft;

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using RaftKv.Node;
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Node.Threads;

@@ -1,5 +1,6 @@
 using RaftKv.Node;
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Wal;

@@ -1,4 +1,4 @@
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.Discovery;

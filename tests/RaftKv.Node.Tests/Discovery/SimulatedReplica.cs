@@ -1,6 +1,6 @@
 using RaftKv.Machine;
 using RaftKv.Node.Discovery;
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;

@@ -1,4 +1,5 @@
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;

@@ -1,4 +1,4 @@
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Autopilot;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Driver;

@@ -1,4 +1,4 @@
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Node.Tests.Driver;

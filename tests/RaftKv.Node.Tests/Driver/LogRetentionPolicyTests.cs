@@ -1,4 +1,7 @@
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.StateTransfer;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 

@@ -1,4 +1,3 @@
-using RaftKv.Node.Driver;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 

@@ -1,4 +1,6 @@
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.Requests;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;

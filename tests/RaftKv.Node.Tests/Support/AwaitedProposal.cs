@@ -1,4 +1,4 @@
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 
 namespace RaftKv.Node.Tests.Support;
 

@@ -1,4 +1,6 @@
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.StateTransfer;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;

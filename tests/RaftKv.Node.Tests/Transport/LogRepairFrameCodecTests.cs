@@ -1,4 +1,5 @@
 using RaftKv.Node.Driver;
+using RaftKv.Node.Notices;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;

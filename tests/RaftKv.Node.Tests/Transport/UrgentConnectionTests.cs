@@ -1,5 +1,4 @@
 using System.Net;
-using RaftKv.Node.Driver;
 using RaftKv.Node.Start;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;

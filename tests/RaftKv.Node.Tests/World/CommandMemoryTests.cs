@@ -5,7 +5,7 @@ using RaftKv.Testing.World;
 namespace RaftKv.Node.Tests.World;
 
 /// <summary>
-/// Source: <see cref="Driver.EnvelopePool"/>: simulations overwrite returned buffers immediately, so a use after return makes members diverge.
+/// Source: <see cref="Driver.Inputs.EnvelopePool"/>: simulations overwrite returned buffers immediately, so a use after return makes members diverge.
 /// </summary>
 public sealed class CommandMemoryTests
 {

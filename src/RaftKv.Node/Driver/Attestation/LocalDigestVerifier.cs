@@ -1,7 +1,9 @@
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Notices;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Attestation;
 
 /// <summary>
 /// Each member's side of state comparison. Keeps the latest local digests, sends them to the leader, and checks them against the majority's.

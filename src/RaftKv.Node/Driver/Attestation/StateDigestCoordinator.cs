@@ -1,9 +1,11 @@
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Notices;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Attestation;
 
 /// <summary>
 /// The leader's side of state comparison. Appends a log entry for each slice, collects the members' digests, and announces the majority's digest.

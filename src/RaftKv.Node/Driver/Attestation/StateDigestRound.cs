@@ -1,7 +1,7 @@
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Attestation;
 
 /// <summary>The digests that the leader has received for one slice at one log position.</summary>
 internal sealed class StateDigestRound(LogPosition position, ReadOnlyMemory<byte> sliceStart)

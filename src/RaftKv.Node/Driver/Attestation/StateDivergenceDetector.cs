@@ -1,8 +1,11 @@
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.Serving;
+using RaftKv.Node.Notices;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Storage;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Attestation;
 
 /// <summary>
 /// Continuously compares the members' states, one slice at a time, to detect divergence (docs/internals/repair.md, "States that differ").

@@ -1,7 +1,7 @@
 using RaftKv.Diagnostics;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Autopilot;
 
 /// <summary>
 /// Assigns roles as replicas come and go. A pure function from the leader's view of the members to at most one step. No step lowers the fault

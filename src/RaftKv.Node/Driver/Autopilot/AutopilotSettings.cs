@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Autopilot;
 
 /// <summary>The target and the timeouts of automatic membership.</summary>
 /// <param name="TargetVoterCount">The target number of voters.</param>

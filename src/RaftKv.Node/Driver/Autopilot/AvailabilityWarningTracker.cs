@@ -1,6 +1,6 @@
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Autopilot;
 
 /// <summary>
 /// Decides when a missing leader or a degraded cluster needs an operator. Both occur briefly in every start and rollout, so they are reported only

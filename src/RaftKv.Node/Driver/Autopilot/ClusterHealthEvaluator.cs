@@ -1,7 +1,7 @@
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Autopilot;
 
 /// <summary>Describes the cluster's health and any corrective action. A pure function of the leader's view of the members.</summary>
 internal static class ClusterHealthEvaluator

@@ -1,7 +1,8 @@
+using RaftKv.Node.Driver.Shutdown;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Autopilot;
 
 /// <summary>Tracks the members for one term of a leader, from their Raft responses and their reports.</summary>
 /// <param name="options">The driver's options.</param>

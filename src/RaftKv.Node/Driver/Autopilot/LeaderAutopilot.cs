@@ -1,9 +1,10 @@
+using RaftKv.Node.Driver.Requests;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Autopilot;
 
 /// <summary>
 /// The leader's side of the autopilot, for one term. Assesses the members, reports the cluster's health to them, and executes the policy's decisions.

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Text;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Autopilot;
 
 /// <summary>The leader's report to one member: the cluster's health and that member's status.</summary>
 /// <param name="Term">The leader's term.</param>

@@ -1,8 +1,10 @@
+using RaftKv.Node.Driver.Membership;
+using RaftKv.Node.Driver.Requests;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Autopilot;
 
 /// <summary>
 /// Each member's side of health reporting and automatic membership. Reports to the leader and keeps the leader's response. On the leader, it also

@@ -1,6 +1,6 @@
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Autopilot;
 
 /// <summary>The leader's view of one member at one moment.</summary>
 /// <param name="Id">The member's ID.</param>

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Autopilot;
 
 /// <summary>A member's report about itself to the leader, which responds with a <see cref="LeaderHealthReport"/>.</summary>
 /// <param name="SessionId">The member's session.</param>

@@ -1,7 +1,7 @@
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Autopilot;
 
 /// <summary>One step of automatic membership: a configuration change or a leadership transfer.</summary>
 /// <param name="Description">The action and its reason, as one sentence.</param>

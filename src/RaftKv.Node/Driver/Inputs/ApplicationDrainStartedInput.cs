@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>
 /// The application has begun to shut down. The member hands over its voter role and leadership, and serves requests until it is stopped.

@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>
 /// The application has drained. The layer above the node now waits for permission to save its last backup, and then stops the member.

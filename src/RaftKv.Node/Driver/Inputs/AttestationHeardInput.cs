@@ -1,6 +1,6 @@
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>Another member has sent its digest of a slice, or the majority's digest.</summary>
 /// <param name="from">The sender.</param>

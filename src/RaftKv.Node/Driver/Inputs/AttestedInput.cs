@@ -1,6 +1,6 @@
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>The local state machine's digest of the slice that a log entry specifies.</summary>
 /// <param name="position">The entry.</param>

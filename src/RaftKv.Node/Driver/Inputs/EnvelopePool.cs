@@ -1,6 +1,6 @@
 using RaftKv.Storage;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>
 /// Pools the buffers of this node's commands, for state machines that do not retain commands (<see cref="IStateMachine.KeepsCommands"/>). A buffer is

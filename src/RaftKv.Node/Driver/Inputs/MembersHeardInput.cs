@@ -1,6 +1,6 @@
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>Another node has sent its view of the group's membership.</summary>
 /// <param name="from">The sender.</param>

@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>A request to change the group's membership. Only the leader accepts it.</summary>
 /// <param name="change">The requested change.</param>

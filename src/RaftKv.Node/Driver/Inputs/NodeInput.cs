@@ -1,7 +1,7 @@
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>An event for the driver to handle. The set of input types is closed, and nothing else reaches the driver.</summary>
 internal abstract class NodeInput

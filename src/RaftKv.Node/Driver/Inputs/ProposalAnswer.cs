@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>The state machine's result for one of this node's own proposals.</summary>
 /// <param name="requestId">The proposal's request ID.</param>

@@ -1,7 +1,7 @@
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>A request to replicate a command and return its result.</summary>
 internal abstract class ProposalInput : RequestInput

@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>A pooled list that carries proposal results from the state machine to the driver.</summary>
 internal sealed class ProposalResultList : List<ProposalAnswer>

@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>A request for a linearizable read. It succeeds once the local state includes every write acknowledged before it.</summary>
 internal abstract class ReadInput : RequestInput

@@ -1,6 +1,6 @@
 using RaftKv.Node.Persistence;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>The response to <see cref="ILogSink.Mend"/> and <see cref="ILogSink.BeginAnew"/>.</summary>
 /// <param name="damage">The remaining damage.</param>

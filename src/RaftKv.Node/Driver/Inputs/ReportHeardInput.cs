@@ -1,6 +1,6 @@
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>
 /// Another member's driver has sent a report about itself or the cluster. Reports are datagrams on a channel reserved for the group's drivers.

@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>An application request with a waiting caller. The driver completes each request exactly once.</summary>
 internal abstract class RequestInput : NodeInput

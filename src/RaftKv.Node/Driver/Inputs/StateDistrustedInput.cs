@@ -1,6 +1,6 @@
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>The response to <see cref="ILogSink.Distrust"/>.</summary>
 /// <param name="logBase">The position after which the log begins. A snapshot that replaces the state must include it.</param>

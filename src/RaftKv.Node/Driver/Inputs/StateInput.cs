@@ -2,7 +2,7 @@ using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>An event of a snapshot fetch from another member.</summary>
 /// <param name="fetch">The number given to <see cref="IApplySink.Receive"/>.</param>

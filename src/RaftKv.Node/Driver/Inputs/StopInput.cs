@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>
 /// Requests a graceful stop. New requests are rejected, requests in flight complete, and a leader transfers leadership. The driver then stops, at the

@@ -1,6 +1,6 @@
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Inputs;
 
 /// <summary>A request to transfer leadership.</summary>
 /// <param name="target">The intended leader, or null for the member with the most up-to-date log.</param>

@@ -1,7 +1,7 @@
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Membership;
 
 /// <summary>
 /// Reports each configuration to <see cref="IDriverHost.OnMembersCommitted"/> once it is known to be committed. A configuration that only a

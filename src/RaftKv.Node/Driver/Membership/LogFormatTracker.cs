@@ -3,7 +3,7 @@ using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Membership;
 
 /// <summary>
 /// Tracks the group's log format. Tells the core which formats the peers support, checks that this build supports the group's format, and reports

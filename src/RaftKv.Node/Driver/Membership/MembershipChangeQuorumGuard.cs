@@ -1,7 +1,8 @@
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Membership;
 
 /// <summary>
 /// Checks on the leader whether a membership change would lose the quorum. A configuration takes effect when it is appended, so it can never be

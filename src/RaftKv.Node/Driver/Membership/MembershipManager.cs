@@ -1,7 +1,9 @@
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.Requests;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Membership;
 
 /// <summary>
 /// This member's view of the group's membership. Executes change requests, detects this member's removal, and notifies removed members that are

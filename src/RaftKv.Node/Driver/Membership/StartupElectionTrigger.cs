@@ -1,6 +1,6 @@
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Membership;
 
 /// <summary>Starts the first election after a bootstrap or a restart as soon as all voters are connected, without an election timeout.</summary>
 /// <remarks>

@@ -2,7 +2,7 @@ using RaftKv.Diagnostics;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Membership;
 
 /// <summary>Tracks voters that once had data and now report an empty log. A surviving member uses this to detect that the quorum is lost.</summary>
 internal sealed class WipedVoterTracker

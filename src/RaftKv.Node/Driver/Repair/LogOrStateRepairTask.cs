@@ -1,7 +1,9 @@
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.Serving;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Repair;
 
 /// <summary>
 /// Work that a member must finish first, because its log or state cannot be trusted. Meanwhile it takes no part in Raft, as if it were down, and only

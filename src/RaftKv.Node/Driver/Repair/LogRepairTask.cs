@@ -1,8 +1,11 @@
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.Serving;
+using RaftKv.Node.Notices;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Repair;
 
 /// <summary>
 /// Restores the entries that a member's log has lost to damage. Until then the member neither votes nor acknowledges, as if it were down.

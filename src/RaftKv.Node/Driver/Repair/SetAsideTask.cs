@@ -1,6 +1,9 @@
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.Serving;
+using RaftKv.Node.Notices;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Repair;
 
 /// <summary>
 /// Gives up a former witness's log and state, after which it rejoins as after a lost disk. The task first only observes whether a leader lasts

@@ -1,7 +1,12 @@
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.Membership;
+using RaftKv.Node.Driver.Serving;
+using RaftKv.Node.Driver.StateTransfer;
+using RaftKv.Node.Notices;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Repair;
 
 /// <summary>
 /// Replaces an untrusted state with a snapshot from another member. Until then the member neither votes nor acknowledges, as if it were down.

@@ -1,7 +1,7 @@
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Requests;
 
 /// <summary>
 /// Tracks whether the state machine lags the leader by less than a request timeout. A heartbeat's commit index is capped at this member's log, so the

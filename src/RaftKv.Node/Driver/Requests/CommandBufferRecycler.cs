@@ -1,6 +1,7 @@
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Requests;
 
 /// <summary>
 /// Tracks the buffers of commands that this node has appended in its current term as leader, and returns each to its pool once it is unreferenced.

@@ -1,7 +1,7 @@
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Requests;
 
 /// <summary>Compares the heartbeats of the main connection with their copies on the urgent one, which shows how far the main one lags.</summary>
 internal sealed class HeartbeatCopyTracker(DriverContext context)

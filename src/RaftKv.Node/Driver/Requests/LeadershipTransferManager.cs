@@ -1,6 +1,7 @@
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Requests;
 
 /// <summary>
 /// Executes leadership transfer requests (thesis 3.10). The core aborts an attempt after one election timeout. The next tick retries, until another

@@ -1,6 +1,8 @@
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.Serving;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Requests;
 
 /// <summary>This member's pending proposals, reads and leadership transfers.</summary>
 internal sealed class PendingNodeRequests(DriverContext context)

@@ -1,8 +1,9 @@
 using System.Runtime.InteropServices;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Requests;
 
 /// <summary>Tracks this node's proposals from arrival until each completes, exactly once.</summary>
 /// <remarks>

@@ -1,6 +1,7 @@
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Requests;
 
 /// <summary>
 /// This node's pending linearizable reads. Reads that arrive together share one confirmation, and then wait for the state machine to catch up.

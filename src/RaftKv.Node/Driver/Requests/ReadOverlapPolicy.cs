@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Requests;
 
 /// <summary>
 /// Decides whether the confirmations of reads overlap. Across zones, overlapping saves up to a round trip. Between nearby members, a round trip is

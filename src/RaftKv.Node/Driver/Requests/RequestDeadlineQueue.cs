@@ -1,4 +1,6 @@
-namespace RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
+
+namespace RaftKv.Node.Driver.Requests;
 
 /// <summary>Pending requests in the order of their deadlines, and then of their arrival.</summary>
 /// <remarks>

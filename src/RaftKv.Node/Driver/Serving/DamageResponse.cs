@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Serving;
 
 /// <summary>What a member does about damage that its state machine reports.</summary>
 internal enum DamageResponse

@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Serving;
 
 /// <summary>What a driver does next. From <see cref="Run"/> on, it first dispatches the core's work.</summary>
 internal enum DriverAction : byte

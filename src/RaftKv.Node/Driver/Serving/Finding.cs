@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Serving;
 
 /// <summary>What a guard has found. The driver passes it to its executor at once, and so before the next write. The default is no finding.</summary>
 /// <param name="Kind">What was found.</param>

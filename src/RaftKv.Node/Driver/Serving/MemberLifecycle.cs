@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Serving;
 
 /// <summary>How far a member's shutdown has come. Each step happens at most once, and any may be skipped.</summary>
 internal sealed class MemberLifecycle

@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Serving;
 
 /// <summary>Whether a member may rely on the list of members in its log.</summary>
 internal enum MemberListCheck : byte

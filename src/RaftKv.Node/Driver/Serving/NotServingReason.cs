@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Serving;
 
 /// <summary>Why a member refuses a request, or is not ready. <see cref="ServingPolicy"/> says when each applies.</summary>
 internal enum NotServingReason : byte

@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Serving;
 
 /// <summary>What a member does with Raft messages.</summary>
 internal enum RaftParticipation : byte

@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Serving;
 
 /// <summary>What readiness depends on besides the <see cref="ServingFacts"/>. These facts refuse no request, so they are read less often.</summary>
 internal readonly record struct ReadinessFacts

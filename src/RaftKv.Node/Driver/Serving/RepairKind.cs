@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Serving;
 
 /// <summary>The repair that a member must finish before it does anything else.</summary>
 internal enum RepairKind : byte

@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Serving;
 
 /// <summary>What <see cref="ServingPolicy"/> lets a member do.</summary>
 internal readonly record struct ServingDecision

@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Serving;
 
 /// <summary>What <see cref="ServingPolicy"/> knows about a running member. No fact is derived from another.</summary>
 internal readonly record struct ServingFacts

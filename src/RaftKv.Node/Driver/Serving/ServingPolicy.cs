@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Serving;
 
 /// <summary>
 /// Every reason why a running member does not serve, vote or lead, or is not ready. It is pure: <c>ServingMonitor</c> reads the facts, and

@@ -1,7 +1,11 @@
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.Membership;
+using RaftKv.Node.Driver.Requests;
+using RaftKv.Node.Driver.Serving;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Shutdown;
 
 /// <summary>
 /// Keeps a quorum while several members shut down together, until each application has drained and the leader has saved its last backup.

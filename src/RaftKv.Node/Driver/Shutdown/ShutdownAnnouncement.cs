@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Shutdown;
 
 /// <summary>The message that members exchange while one of them shuts down.</summary>
 /// <remarks>The encoding is in docs/internals/wire.md. Trailing bytes are ignored.</remarks>

@@ -1,4 +1,4 @@
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Shutdown;
 
 /// <summary>The phase of a member's shutdown. The numbers are sent in a <see cref="ShutdownAnnouncement"/>.</summary>
 internal enum ShutdownPhase : byte

@@ -1,8 +1,9 @@
+using RaftKv.Node.Driver.Membership;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.Shutdown;
 
 /// <summary>Exchanges <see cref="ShutdownAnnouncement"/>s with the other members, and remembers each member's phase.</summary>
 internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipManager membership)

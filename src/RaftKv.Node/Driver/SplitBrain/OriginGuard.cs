@@ -1,7 +1,7 @@
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.SplitBrain;
 
 /// <summary>
 /// Keeps a follower from continuing its state with the log of a leader that began from another one. Raft assumes that equal positions mean equal

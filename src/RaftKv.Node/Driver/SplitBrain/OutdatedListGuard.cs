@@ -1,7 +1,7 @@
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.SplitBrain;
 
 /// <summary>
 /// Asks the peers before a member trusts a list that makes it the sole voter, or that has too few voters to repair its damaged log. The disk may have

@@ -2,7 +2,7 @@ using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.SplitBrain;
 
 /// <summary>Sends and responds to the queries of <see cref="OutdatedListGuard"/> and <see cref="OriginGuard"/>.</summary>
 internal sealed class SplitBrainExchange(DriverContext context, ISplitBrainRecords records)

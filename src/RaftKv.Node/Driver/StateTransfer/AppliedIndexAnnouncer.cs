@@ -1,7 +1,7 @@
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.StateTransfer;
 
 /// <summary>
 /// Announces this member's durably applied index: at the tick after it changes, and periodically otherwise. The other members retain the entries

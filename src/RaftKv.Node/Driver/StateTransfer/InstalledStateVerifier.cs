@@ -1,7 +1,8 @@
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.StateTransfer;
 
 /// <summary>
 /// Compares a state machine with the snapshot that it has just installed. The log continues after the snapshot's position, so a state at any other

@@ -1,6 +1,6 @@
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.StateTransfer;
 
 /// <summary>Approximates the index at which the last N bytes of the log begin, by recording a mark at regular byte intervals.</summary>
 /// <param name="startIndex">The last entry applied before this session. The sizes of earlier entries are unknown.</param>

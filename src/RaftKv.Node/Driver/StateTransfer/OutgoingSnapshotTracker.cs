@@ -1,6 +1,7 @@
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.StateTransfer;
 
 /// <summary>
 /// The snapshots that this member is sending. Each transfer keeps the log after its snapshot from being released, and is cancelled when that costs

@@ -1,8 +1,9 @@
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.StateTransfer;
 
 /// <summary>
 /// Coordinates log retention and snapshots. Releases entries that are no longer needed, installs incoming snapshots, and retains the log for outgoing

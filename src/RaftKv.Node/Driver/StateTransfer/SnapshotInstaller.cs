@@ -1,7 +1,8 @@
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.StateTransfer;
 
 /// <summary>
 /// Brings this member up to date with a snapshot (Raft 7). Fetches it in the background, and then replaces the state and the log while the core is

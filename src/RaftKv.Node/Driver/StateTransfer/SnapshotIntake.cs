@@ -1,6 +1,7 @@
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Transport;
 
-namespace RaftKv.Node.Driver;
+namespace RaftKv.Node.Driver.StateTransfer;
 
 /// <summary>Passes a snapshot from the transport to the state machine's receiver, and reports progress to the driver.</summary>
 /// <param name="receiver">Receives the snapshot. The caller retains ownership.</param>

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using RaftKv.Node.Driver;
+using RaftKv.Node.Notices;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;

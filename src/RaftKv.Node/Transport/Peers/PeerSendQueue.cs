@@ -1,4 +1,5 @@
 using RaftKv.Node.Driver;
+using RaftKv.Node.Notices;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using RaftKv.Node.Discovery;
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Start;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;

@@ -1,4 +1,6 @@
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Notices;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;

@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Workers;

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Limits;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;

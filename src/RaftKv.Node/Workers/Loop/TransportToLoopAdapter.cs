@@ -1,5 +1,6 @@
 using System.Net;
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Links;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Transport;

@@ -1,5 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
+using RaftKv.Node.Driver.StateTransfer;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;

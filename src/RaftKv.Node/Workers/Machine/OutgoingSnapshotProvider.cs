@@ -1,5 +1,5 @@
 using RaftKv.Node.Backups;
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;

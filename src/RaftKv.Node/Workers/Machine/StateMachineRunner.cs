@@ -1,4 +1,6 @@
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Attestation;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;

@@ -1,4 +1,4 @@
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Limits;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;

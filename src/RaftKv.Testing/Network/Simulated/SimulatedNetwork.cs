@@ -1,7 +1,9 @@
 using System.Buffers;
 using RaftKv.Diagnostics;
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Links;
+using RaftKv.Node.Notices;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;

@@ -1,6 +1,6 @@
 using System.Globalization;
 using RaftKv.Node;
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Testing.Network;

@@ -1,5 +1,5 @@
 using RaftKv.Node;
-using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 
 namespace RaftKv.Testing.World;
 
