@@ -74,6 +74,18 @@ internal static class CoordinationRows
 
         Backlog("queue-turn", "enqueuing, taking and completing with N ready items", TimeSpan.Zero, TakeOneAsync),
         Backlog("queue-delayed", "enqueuing, taking and completing with N scheduled items", Hour, TakeOneAsync),
+        new("queue-groups", "enqueuing, taking and completing with N groups", 1000, Both, async b =>
+        {
+            await b.WriteAsync(b.N, number => b.Member.Queues.PrepareEnqueueAsync(Queue, Value, group: Key(number, "group-")));
+            int next = 0;
+            return new(() => TakeInGroupAsync(b, Key(next++ % b.N, "group-")));
+        }),
+        new("queue-blocked", "a turn of a group beside N items of a busy one", 1000, Both, async b =>
+        {
+            await b.WriteAsync(b.N, _ => b.Member.Queues.PrepareEnqueueAsync(Queue, Value, group: "busy"));
+            b.Keep((await b.Store.Queues.TakeAsync(Queue))!);
+            return new(() => TakeInGroupAsync(b, "free"));
+        }),
         Backlog("queue-cancel", "scheduling and canceling with N scheduled items", Hour, async b =>
             await b.Store.Queues.CancelAsync(Queue, await b.Store.Queues.ScheduleAsync(Queue, Value, Hour))),
         Backlog("queue-status", "the status of a queue with N scheduled items", Hour, b => b.Store.Queues.GetStatusAsync(Queue).AsTask()),
@@ -175,6 +187,12 @@ internal static class CoordinationRows
     private static async Task TakeOneAsync(Bench b)
     {
         await b.Store.Queues.EnqueueAsync(Queue, Value);
+        await (await b.Store.Queues.TakeAsync(Queue))!.CompleteAsync();
+    }
+
+    private static async Task TakeInGroupAsync(Bench b, string group)
+    {
+        await b.Store.Queues.EnqueueAsync(Queue, Value, group);
         await (await b.Store.Queues.TakeAsync(Queue))!.CompleteAsync();
     }
 
