@@ -14,12 +14,12 @@ public sealed partial class CommitRevisionTests(Homes homes)
         IKeyValueStore store = await homes.OpenAsync(home);
         await using LockHandle held = await store.Locks.AcquireAsync("revisions/lock");
 
-        CommitResult<int>[] commits = await Task.WhenAll(Enumerable.Range(0, 18).Select(caller => ((caller % 3) switch
+        CommitResult<int>[] commits = await Task.WhenAll(Enumerable.Range(0, 18).Select(caller => (caller % 3) switch
         {
-            0 => store.UpdateWithRevisionAsync(Key, RevisionJson.Default.Int32, static old => old + 1),
-            1 => store.TransactWithRevisionAsync(IncrementAsync),
-            _ => held.TransactWithRevisionAsync(IncrementAsync),
-        }).AsTask()));
+            0 => store.UpdateWithRevisionAsync(Key, RevisionJson.Default.Int32, static old => old + 1).AsTask(),
+            1 => store.TransactWithRevisionAsync(IncrementAsync).AsTask(),
+            _ => held.TransactWithRevisionAsync(IncrementAsync).AsTask(),
+        }));
 
         Assert.Equal(Enumerable.Range(1, 18), commits.Select(static commit => commit.Value).Order());
         foreach ((int value, long revision) in commits)

@@ -39,8 +39,7 @@ internal sealed record JobOrQueueControlCommand(string Name, string Operation, s
                 WorkPrefix = WorkPrefixOption.ValueIn(parsed),
             };
             WorkChange change = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Change!;
-            string[] lines = change.Notice is null ? [change.Text] : [change.Text, $"Warning: {change.Notice}"];
-            output.WriteJsonOrLines(format, new JsonObject { ["text"] = change.Text, ["notice"] = change.Notice }, lines);
+            output.WriteJsonOrLines(format, new JsonObject { ["text"] = change.Text }, change.Text);
         });
     }
 }

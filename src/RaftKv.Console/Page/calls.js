@@ -61,9 +61,7 @@ export async function carryOut(control, work) {
     control.disabled = true;
     try {
         const done = await work();
-        if (done?.notice)
-            tell(`${done.text} Warning: ${done.notice}`, 30);
-        else if (done?.text)
+        if (done?.text)
             tell(done.text);
         return done;
     } catch (failed) {

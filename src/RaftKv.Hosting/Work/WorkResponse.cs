@@ -34,8 +34,7 @@ internal sealed record ListedItem(
 
 /// <summary>A change that was made.</summary>
 /// <param name="Text">What was done.</param>
-/// <param name="Notice">A warning that replicas of an older release ignore the change, or null.</param>
-internal sealed record WorkChange(string Text, string? Notice = null);
+internal sealed record WorkChange(string Text);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(WorkResponse))]

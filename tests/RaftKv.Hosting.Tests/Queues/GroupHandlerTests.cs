@@ -55,7 +55,7 @@ public sealed class GroupHandlerTests
         }
     });
 
-    private static async Task FillAsync(IKeyValueStore store, int count, Func<int, string> groupOf, string queue = Name)
+    private static async Task FillAsync(KeyValueStore store, int count, Func<int, string> groupOf, string queue = Name)
     {
         foreach (int[] numbers in Enumerable.Range(0, count).Chunk(50))
         {

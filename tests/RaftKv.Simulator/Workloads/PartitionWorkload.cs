@@ -110,7 +110,7 @@ internal sealed class PartitionWorkload(SimulatedApplication app) : FeatureWorkl
             Start(replica);
     }
 
-    private Task RecountAsync(SplittableRandom random)
+    private Task<bool[]> RecountAsync(SplittableRandom random)
     {
         _count = 4;
         return Task.WhenAll(app.Replicas.ToArray().Select(replica => app.TryAsync(replica, async () =>
@@ -152,7 +152,11 @@ internal sealed class PartitionWorkload(SimulatedApplication app) : FeatureWorkl
                 if (!_isFinishing && _random.Chance(0.005))
                     throw new IOException("The device does not respond.");
                 if (!_isFinishing && _random.Chance(lost.IsCancellationRequested ? 0.5 : 0.03))
-                    _checkpoints.Add((partition, (await partition.TransactAsync(Transaction.Always(Operation.Put("~checkpoint", "")))).Revision));
+                {
+                    // A method that ignores its token must be stopped by the fence.
+                    Transaction checkpoint = Transaction.Always(Operation.Put("~checkpoint", ""));
+                    _checkpoints.Add((partition, (await partition.TransactAsync(checkpoint, CancellationToken.None)).Revision));
+                }
             }
         }
         finally

@@ -161,7 +161,7 @@ internal sealed class QueueGroupWorkload : FeatureWorkload
     {
         bool cancels = _random.Chance(0.5);
         item.MayBeCanceled |= cancels;
-        return (cancels ? store.Queues.CancelAsync(Queue, id) : store.Queues.RetryNowAsync(Queue, id)).AsTask();
+        return cancels ? store.Queues.CancelAsync(Queue, id).AsTask() : store.Queues.RetryNowAsync(Queue, id).AsTask();
     }
 
     /// <param name="Number">Its value in the queue. Within a transaction, it gives the order of the operations.</param>
