@@ -61,6 +61,9 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
             OsAccount = request.Account,
         };
         auditEntry.Target.AddJson(JsonSerializer.SerializeToElement(request with { Order = null }, OperatorJsonContext.Default.OperatorRequest));
+        // Zeros are omitted above, but this one is a condition: the key must not exist.
+        if (request.IfRevision == 0)
+            auditEntry.Target.AddLiteral("ifRevision", "0");
         if (request.Order is { } membershipChange)
         {
             auditEntry.Target.AddLiteral("change", membershipChange.Action.ToString());

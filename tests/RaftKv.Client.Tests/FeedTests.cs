@@ -101,7 +101,9 @@ public sealed class FeedTests(Homes homes)
     [InlineData(Home.Server)]
     public async Task A_cursor_behind_a_dropped_value_is_reset_and_the_value_is_never_delivered_as_empty(Home home)
     {
-        IKeyValueStore store = await homes.OpenAsync(home);
+        // Beside another test's watch, the store would keep the old value in memory, and the feed would deliver it.
+        await using Homes ownHomes = new();
+        IKeyValueStore store = await ownHomes.OpenAsync(home);
         PutOptions cached = new() { CachePrefix = KeyRange.ToUtf8(_prefix) };
         string cursor = (await FirstAsync(store, null)).Cursor;
 

@@ -55,7 +55,7 @@ public sealed class PartitionServiceTests : IDisposable
     {
         await using KeyValueStore store = await TestHost.OpenStoreAsync();
         await using TestHost first = await StartAsync(store, "measured", 4, FailPartitionTwoAsync);
-        await UntilHealthAsync(first, HealthStatus.Degraded, "Partition 2: IOException: No device. This replica owns 4 of 4");
+        await UntilHealthAsync(first, HealthStatus.Degraded, "Partition 2: IOException: No device.");
 
         await Until.True(() => Measure() is var values && values["owned"] == 4 && values["failures"] > 0, "the failure is counted");
         Assert.Equal([1L, 0, 4, 0], ((string[])["failing", "unowned", "acquired", "disagreeing_replicas"]).Select(name => Measure()[name]));

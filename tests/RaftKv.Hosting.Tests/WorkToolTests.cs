@@ -85,6 +85,8 @@ public sealed class WorkToolTests
         await RunAsync($"queues delete changes {id} --yes");
 
         Assert.Equal("No group is blocked.\n", await RunAsync("queues blocked changes"));
+        Assert.Contains("no such queue", await RunAsync("queues blocked chnages", exitCode: 1), StringComparison.Ordinal);
+        Assert.Contains("no such queue", await RunAsync("queues list chnages", exitCode: 1), StringComparison.Ordinal);
     }
 
     private async Task InspectAsync()

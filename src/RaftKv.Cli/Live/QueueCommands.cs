@@ -143,7 +143,7 @@ internal static class QueueCommands
     {
         ["group"] = group.Group,
         ["item"] = group.ItemId,
-        ["state"] = group.IsDeadLetter ? "dead" : "retried",
+        ["state"] = group.IsDeadLetter ? "dead" : "retrying",
         ["attempts"] = group.Attempts,
         ["reason"] = group.Reason,
     };

@@ -73,7 +73,8 @@ function describeAll({ queues, hasMore }, mayWrite) {
 function describeOne(queue, mayWrite) {
     const { blockedGroups, blockedGroupCount } = queue;
     const rows = blockedGroups.map(
-        blocked => [blocked.group, noted(blocked.isDeadLetter ? "Dead letter" : "Retried", blocked.itemId), count(blocked.attempts), blocked.reason]);
+        blocked =>
+            [blocked.group, noted(blocked.isDeadLetter ? "Dead letter" : "Retrying", blocked.itemId), count(blocked.attempts), blocked.reason]);
     return [
         ...describeAll({ queues: [queue] }, mayWrite),
         ...rows.length > 0 ? [element("h2", {}, "Blocked groups"), table(["Group", "Blocked by", "Attempts", "Reason"], rows)] : [],

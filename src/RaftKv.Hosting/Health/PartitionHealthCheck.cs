@@ -15,7 +15,7 @@ internal sealed class PartitionHealthCheck(PartitionRunner runner, bool isSuspen
         (int owned, int count) = (status?.Owned ?? 0, runner.Context.Settings.Count);
         string summary = status is { IsPaused: true } ? "The partitions are paused." : $"This replica owns {owned} of {count} partitions.";
         return Task.FromResult(new HealthCheckResult(
-            problems.Length == 0 ? HealthStatus.Healthy : context.Registration.FailureStatus, string.Join(' ', problems.Append(summary)),
+            problems.Length == 0 ? HealthStatus.Healthy : context.Registration.FailureStatus, string.Join(' ', problems.Prepend(summary)),
             data: new Dictionary<string, object> { ["owned"] = owned, ["count"] = count }));
     }
 

@@ -66,7 +66,7 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
         PartitionStatusOperation => new() { Partitions = await _partitionAdministrator.ListAsync(cancellationToken).ConfigureAwait(false) },
         JobStatusOperation => new() { Jobs = await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false) },
         QueueStatusOperation when request.Name is not null =>
-            new() { Queues = new([await QueueSummary.ReadAsync(store, RequireName(request), cancellationToken).ConfigureAwait(false)], false) },
+            new() { Queues = new([await RequireKnownQueueAsync(RequireName(request), cancellationToken).ConfigureAwait(false)], false) },
         QueueStatusOperation => new() { Queues = await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false) },
         ListQueueItemsOperation => new() { Items = await ListItemsOfKnownQueueAsync(request, cancellationToken).ConfigureAwait(false) },
         _ => new() { Change = await RunControlCommandAsync(request, cancellationToken).ConfigureAwait(false) },
@@ -211,7 +211,8 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     private async Task<WorkChange> RetryItemAsync(string name, string id, CancellationToken cancellationToken) =>
         await store.Queues.RetryNowAsync(name, id, cancellationToken).ConfigureAwait(false)
             ? new WorkChange("The item is ready for its next attempt.")
-            : throw InvalidTargetError($"The queue '{name}' has no running, delayed or dead item '{id}'. List the items again.");
+            : throw InvalidTargetError(
+                $"The queue '{name}' has no running, delayed or dead item '{id}'. List the items or the blocked groups for their IDs.");
 
     private async Task<WorkChange> DeleteItemAsync(string name, string id, CancellationToken cancellationToken) =>
         await store.Queues.CancelAsync(name, id, cancellationToken).ConfigureAwait(false)

@@ -349,25 +349,25 @@ internal sealed class NodeDriver
             case RepairHeardInput { Notice: var peerMessage } peerInput:
                 HandleRepairMessage(peerInput.From, peerMessage);
                 break;
+            case AppliedInput appliedInput:
+                HandleApplied(appliedInput, serving);
+                break;
+            default:
+                HandleStateInput(input);
+                break;
+        }
+    }
+
+    private void HandleStateInput(NodeInput input)
+    {
+        switch (input)
+        {
             case AttestedInput localDigest:
                 _executor.ActOn(_divergence.OnLocalDigest(localDigest));
                 break;
             case AttestationHeardInput peerInput:
                 _executor.ActOn(_divergence.OnPeerDigest(peerInput.From, peerInput.Notice));
                 break;
-            case AppliedInput appliedInput:
-                HandleApplied(appliedInput, serving);
-                break;
-            default:
-                HandleSnapshotOrRetentionInput(input);
-                break;
-        }
-    }
-
-    private void HandleSnapshotOrRetentionInput(NodeInput input)
-    {
-        switch (input)
-        {
             case MachineInstalledInput installed when _snapshots.DistrustIfMisplaced(installed) is { } mismatch:
                 Stop(mismatch);
                 break;

@@ -10,7 +10,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Acts on the guards' findings and on the decisions of <see cref="ServingPolicy"/>. Nothing else stops a member or begins a repair.</summary>
+/// <summary>Acts on the guards' findings and the decisions of <see cref="ServingPolicy"/>. Only it stops a member or begins a repair.</summary>
 internal sealed class ServingExecutor(
     DriverContext context, PendingNodeRequests requests, MembershipManager membership, SnapshotAndRetentionCoordinator snapshots,
     StateDivergenceDetector divergence, SplitBrainCoordinator? splitBrain, FormerWitnessCoordinator formerWitness)

@@ -76,18 +76,7 @@ internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
         try
         {
             Discovery = options.UsesDiscovery ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflictReporter) : null;
-            HostTransportFactory transports = new(options, Services, Scheduler, FindGroup)
-            {
-                Loop = Loop,
-                Peers = Peers,
-                Discovery = Discovery,
-                IdentityTracker = IdentityTracker,
-                Links = Links,
-                QueueBytesMax = MemoryBudget.SendQueuesBytesMax,
-                GetOperatorHandler = () => OperatorRequestHandler,
-                OnUnhandledError = FaultAllGroups,
-            };
-            Transport = transports.Open(listener, additionalListeners);
+            Transport = CreateTransportFactory().Open(listener, additionalListeners);
         }
         catch
         {
@@ -334,6 +323,18 @@ internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
     void ILinkHost.PostFasterLinks(IReadOnlySet<(NodeId From, NodeId To)> links) => Loop.PostToAll(new FasterLinksInput(links));
 
     void ILinkHost.PostUrgentCopy(Message message) => Loop.PostUrgentCopies([message]);
+
+    private HostTransportFactory CreateTransportFactory() => new(Options, Services, Scheduler, FindGroup)
+    {
+        Loop = Loop,
+        Peers = Peers,
+        Discovery = Discovery,
+        IdentityTracker = IdentityTracker,
+        Links = Links,
+        QueueBytesMax = MemoryBudget.SendQueuesBytesMax,
+        GetOperatorHandler = () => OperatorRequestHandler,
+        OnUnhandledError = FaultAllGroups,
+    };
 
     // A transport that cannot be closed must not keep the log open and the directory locked.
     private async Task CloseTransportAsync()

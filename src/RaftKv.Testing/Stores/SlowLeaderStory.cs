@@ -245,7 +245,8 @@ internal sealed class SlowLeaderStory
     {
         _writers[0] = _stores[_cluster.Leader!];
         SimulationException.ThrowUnless(
-            2 * WriteForSeconds(ServesForSeconds) >= ServesForSeconds * _writesPerSecond, "The leader and the witness do not serve half of the load.");
+            2 * WriteForSeconds(ServesForSeconds) >= ServesForSeconds * _writesPerSecond,
+            "The leader and the witness do not serve half of the load.");
     }
 
     private void AddWitness()

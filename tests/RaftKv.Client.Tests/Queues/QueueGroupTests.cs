@@ -171,7 +171,7 @@ public sealed class QueueGroupTests(Homes homes)
             Assert.Equal(group, (await queue.TakeAsync("item")).Group);
         foreach (string group in (string[])["", new string('ä', 65)])
         {
-            await Assert.ThrowsAsync<ArgumentException>(
+            await Assert.ThrowsAsync<InvalidRequestException>(
                 nameof(group), () => queue.Store.Queues.EnqueueAsync(queue.Name, "item"u8.ToArray(), group).AsTask());
         }
     }

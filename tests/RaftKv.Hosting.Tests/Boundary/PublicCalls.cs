@@ -127,6 +127,10 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("requeue one", () => queues.RequeueDeadLetterAsync("q", id));
         Call("requeue all", () => queues.RequeueDeadLettersAsync("q"));
         Call("delete dead letter", () => queues.DeleteDeadLetterAsync("q", id));
+        Call("enqueue in a group", () => queues.EnqueueAsync("grouped", Bytes, group: "g"));
+        Call("prepare in a group", () => queues.PrepareEnqueueAsync("grouped", Bytes, group: "g"));
+        Call("schedule in a group", () => queues.ScheduleAsync("grouped", Bytes, group: "g"));
+        Call("prepare schedule in a group", () => queues.PrepareScheduleAsync("grouped", Bytes, group: "g"));
     }
 
     public void OfIntegrations(IKeyValueStore store)

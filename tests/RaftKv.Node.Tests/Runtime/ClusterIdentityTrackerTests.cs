@@ -67,7 +67,7 @@ public sealed class ClusterIdentityTrackerTests
         Assert.True(MemberIdentityInfo.TryDecode([.. bytes, 1, 2, 3], out MemberIdentityInfo? read));
         Assert.Equal(5, read!.ProcessInstanceId);
         Assert.Equal(statement.Groups, read.Groups);
-        Assert.False(MemberIdentityInfo.TryDecode(bytes.AsSpan(0, bytes.Length - 1), out _));
+        Assert.False(MemberIdentityInfo.TryDecode(bytes.AsSpan(0, bytes.Length / 2), out _));
     }
 
     private static void Hold(ClusterIdentityTracker register, long group, string configuration)

@@ -48,10 +48,11 @@ internal static partial class QueueItemIdCodec
     }
 
     /// <summary>Returns a group's name as IDs and keys contain it. It has no slash, and no dot, which would begin the ending of a note.</summary>
-    /// <exception cref="ArgumentException">The name is empty or too long.</exception>
+    /// <exception cref="InvalidRequestException">The name is empty or too long. It is part of keys, and often comes from a request.</exception>
     public static string EscapeGroup(string group) => KeyRange.ToUtf8(group).Length is var length and (0 or > GroupBytesMax)
-        ? throw new ArgumentException(
-            $"The group has {length} bytes in UTF-8, but must have 1 to {GroupBytesMax}. For an item without a group, pass null.", nameof(group))
+        ? throw new InvalidRequestException(
+            length == 0 ? RequestError.KeyEmpty : RequestError.KeyTooLong,
+            $"The group has {length} bytes in UTF-8, but must have 1 to {GroupBytesMax}. For an item without a group, pass null.")
         : Uri.EscapeDataString(group).Replace(".", "%2E", StringComparison.Ordinal);
 
     public static string WithGroup(string id, string escapedGroup) => $"{id}-{escapedGroup}";
