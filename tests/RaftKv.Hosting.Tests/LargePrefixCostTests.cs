@@ -64,12 +64,13 @@ public sealed partial class LargePrefixCostTests(ITestOutputHelper output)
             : await store.OpenViewAsync($"idle/{index}/", CostJson.Default.Int32);
     }
 
-    [Fact]
-    public async Task A_change_of_one_live_setting_costs_little_for_each_other_setting()
+    [Theory, InlineData('x', 4), InlineData('x', 100), InlineData('é', 300)]
+    public async Task A_change_of_one_live_setting_costs_little_for_each_other_setting(char letter, int valueLength)
     {
         const int Count = 10_000;
+        string other = new(letter, valueLength);
         await using KeyValueStore store = await TestHost.OpenStoreAsync();
-        await Task.WhenAll(Enumerable.Range(0, Count).Select(index => store.PutAsync($"settings/Flags/flag{index:D5}", "true").AsTask()));
+        await Task.WhenAll(Enumerable.Range(0, Count).Select(index => store.PutAsync($"settings/Flags/flag{index:D5}", other).AsTask()));
         await using SettingsReplica replica = await SettingsReplica.StartAsync(
             store, static builder => builder.Services.Configure<PoolOptions>(builder.Configuration.GetSection("Pool")));
         int max = 0;

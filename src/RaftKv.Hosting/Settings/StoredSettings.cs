@@ -1,3 +1,5 @@
+using System.Buffers;
+using System.Text;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Settings;
@@ -55,5 +57,17 @@ internal sealed class StoredSettings
     /// <summary>Replaces the values of the selected names with the stored ones.</summary>
     public SettingValues CopyInto(SettingValues values, Func<string, bool> isSelected) =>
         Names.Concat(values.Items.Keys.Where(name => !_pairsByName.ContainsKey(name)))
-            .Where(isSelected).Aggregate(values, (copy, name) => copy.With(name, ValueOf(name)));
+            .Where(name => isSelected(name) && !HasValue(name, values[name])).Aggregate(values, (copy, name) => copy.With(name, ValueOf(name)));
+
+    // Each update compares all settings, so this creates no string.
+    private bool HasValue(string name, string? value)
+    {
+        if (value is null || !_pairsByName.TryGetValue(name, out KeyValue? pair))
+            return false;
+        char[] buffer = ArrayPool<char>.Shared.Rent(pair.Value.Length);
+        bool isEqual = buffer.AsSpan(0, Encoding.UTF8.GetChars(pair.Value.Span, buffer)).TrimStart('\uFEFF').SequenceEqual(value);
+        // A setting can be a secret.
+        ArrayPool<char>.Shared.Return(buffer, clearArray: true);
+        return isEqual;
+    }
 }
