@@ -89,6 +89,74 @@ public sealed class SemaphoreTests
     });
 
     [Fact]
+    public void A_turn_at_a_large_semaphore_admits_the_oldest_waiter_and_reads_no_holders() => SimulatedMember.Run(async member =>
+    {
+        const int Slots = 100;
+        const int Turns = 5;
+        InterposedClient store = new(member.Store) { OmitsLeases = true };
+        List<Task<SemaphoreHandle>> calls = [.. Enumerable.Range(0, Slots + 3).Select(_ => AcquireAsync())];
+        await LockTests.UntilInLineAsync(member, "s", calls.Count);
+        await member.SettleAsync();
+        long keysBefore = store.KeysReturned;
+
+        for (int turn = 0; turn < Turns; turn++)
+        {
+            await (await calls[turn * 20]).DisposeAsync();
+            calls.Add(AcquireAsync());
+            await member.SettleAsync();
+            Assert.Equal(calls.Select((_, index) => index <= Slots + turn), calls.Select(static call => call.IsCompletedSuccessfully));
+        }
+
+        Assert.InRange((store.KeysReturned - keysBefore) / Turns, 1, 25);
+
+        Task<SemaphoreHandle> AcquireAsync() => store.Semaphores.AcquireAsync("s", Slots, LockTests.TenMinutes).AsTask();
+    });
+
+    // Callers of three processes arrive, release and give up, and the application writes and deletes keys under the name.
+    [Theory, Long]
+    [InlineData(1, false), InlineData(2, false), InlineData(3, true), InlineData(4, true), InlineData(5, true)]
+    public void The_oldest_callers_always_fill_a_large_semaphore_exactly(int seed, bool hasOtherKeys) => SimulatedMember.Run(async member =>
+    {
+        const int Slots = 32;
+        Random random = new(seed);
+        InterposedClient[] processes = [new(member.Store), new(member.Store), new(member.Store)];
+        WaitOptions options = new() { TimeToLive = TimeSpan.FromHours(1), WaitTimeout = Timeout.InfiniteTimeSpan };
+        List<(Task<SemaphoreHandle> Call, CancellationTokenSource GivesUp)> callers = [];
+        for (int step = 0; step < 150; step++)
+        {
+            if (hasOtherKeys && random.Next(10) == 0)
+                await member.Store.PutAsync(random.Next(2) == 0 ? "s/record" : "s/nested/1", "data");
+            else if (hasOtherKeys && random.Next(5) == 0)
+                await Task.WhenAll(member.Store.DeleteAsync("s/record").AsTask(), member.Store.DeleteAsync("s/nested/1").AsTask());
+            bool arrives = callers.Count < Slots || (callers.Count < Slots + 10 && random.Next(3) > 0);
+            Task[] departures = [.. Enumerable.Range(0, arrives ? 0 : random.Next(1, 4)).Select(_ => LeaveAsync(random.Next(callers.Count)))];
+            await Task.WhenAll(departures);
+            if (arrives)
+            {
+                CancellationTokenSource givesUp = new();
+                callers.Add((processes[random.Next(3)].Semaphores.AcquireAsync("s", Slots, options, givesUp.Token).AsTask(), givesUp));
+            }
+            await member.SettleAsync();
+
+            Assert.Equal(callers.Select(static (_, index) => index < Slots), callers.Select(static caller => caller.Call.IsCompletedSuccessfully));
+        }
+
+        async Task LeaveAsync(int index)
+        {
+            (Task<SemaphoreHandle> call, CancellationTokenSource givesUp) = callers[index];
+            callers.RemoveAt(index);
+            using (givesUp)
+            {
+                givesUp.Cancel();
+                if (call.IsCompletedSuccessfully)
+                    await (await call).DisposeAsync();
+                else
+                    await Assert.ThrowsAnyAsync<OperationCanceledException>(() => call);
+            }
+        }
+    });
+
+    [Fact]
     public void A_try_on_a_full_semaphore_only_reads() => SimulatedMember.Run(async member =>
     {
         await using SemaphoreHandle held = await member.Store.Semaphores.AcquireAsync("s", 1);

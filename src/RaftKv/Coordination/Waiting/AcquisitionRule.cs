@@ -58,6 +58,21 @@ internal abstract class AcquisitionRule
     /// <param name="predecessors">The older keys, newest first.</param>
     public abstract AwaitedKeyChange? FindChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors);
 
+    /// <summary>The change that a semaphore's caller waits for, or null if it may proceed.</summary>
+    /// <remarks>
+    /// Any holder may leave first, so the first waiter watches the whole queue. Each later waiter watches only its predecessor's key, which the
+    /// predecessor rewrites when it acquires a slot.
+    /// </remarks>
+    /// <param name="queueRange">The range of the wait queue.</param>
+    /// <param name="predecessors">The older keys, newest first. Only the first is used.</param>
+    /// <param name="olderCount">The number of older keys.</param>
+    /// <param name="holdersMax">The number of slots.</param>
+    public static AwaitedKeyChange? FindSlotChangeToAwait(
+        KeyRange queueRange, IReadOnlyList<KeyValue> predecessors, long olderCount, int holdersMax) =>
+        olderCount < holdersMax ? null
+        : olderCount == holdersMax ? new AwaitedKeyChange(queueRange, OnlyDeletes: true, predecessors[0])
+        : new AwaitedKeyChange(KeyRange.Single(predecessors[0].Key), OnlyDeletes: false, predecessors[0]);
+
     /// <summary>A change to wait for, and the key that blocks the caller.</summary>
     internal sealed record AwaitedKeyChange(KeyRange Keys, bool OnlyDeletes, KeyValue Blocker)
     {
@@ -115,11 +130,7 @@ internal abstract class AcquisitionRule
 
         public override bool MustSignalSuccessor => true;
 
-        // Any holder may leave first, so the first waiter watches the whole queue. Each later waiter watches only its predecessor's key, which the
-        // predecessor rewrites when it acquires a slot.
         public override AwaitedKeyChange? FindChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
-            predecessors.Count < holdersMax ? null
-            : predecessors.Count == holdersMax ? new AwaitedKeyChange(queueRange, OnlyDeletes: true, predecessors[0])
-            : new AwaitedKeyChange(KeyRange.Single(predecessors[0].Key), OnlyDeletes: false, predecessors[0]);
+            FindSlotChangeToAwait(queueRange, predecessors, predecessors.Count, holdersMax);
     }
 }

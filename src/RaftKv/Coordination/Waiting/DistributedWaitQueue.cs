@@ -16,6 +16,9 @@ namespace RaftKv.Coordination;
 internal sealed class DistributedWaitQueue(
     IKeyValueStore store, LeasePool leasePool, LocalWaiterRegistry localWaiters, WaiterConcurrencyLimiter waiterLimiter, string name)
 {
+    // For fewer slots, listing the holders costs less than a second read.
+    private const int CountedSlotsMin = 32;
+
     private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
 
     private enum WaitResult
@@ -110,7 +113,7 @@ internal sealed class DistributedWaitQueue(
             request.Permit.MarkKeyWritten(entry.CreateRevision, freeSlots: request.Rule.HolderLimit - queueLength ?? 0);
             return request.Rule.AdmitsImmediately(queueLength)
                 ? (WaitResult.Acquired, null)
-                : await WaitForPredecessorsAsync(entry, request, token).InPlace();
+                : await WaitForPredecessorsAsync(entry, request, queueLength, token).InPlace();
         }
         catch (RaftKvException leaseExpiredError) when (leaseExpiredError.Error == RaftKvError.LeaseNotFound)
         {
@@ -126,20 +129,37 @@ internal sealed class DistributedWaitQueue(
 
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<(WaitResult Result, KeyValue? Blocker)> WaitForPredecessorsAsync(
-        WaitQueueEntry entry, AcquisitionRequest request, CancellationToken cancellationToken)
+        WaitQueueEntry entry, AcquisitionRequest request, long queueLength, CancellationToken cancellationToken)
     {
         (AcquisitionRule rule, _, WaitDeadline deadline, WaiterPermit permit) = request;
         long revisionMin = entry.CreateRevision;
+        // A count reads the later waiters instead of the holders, so it pays only if they are fewer.
+        int slots = rule.HolderLimit ?? 0;
+        int countedKeysMax = (int)Math.Min(int.MaxValue, 2L * slots);
+        bool countsHolders = slots >= CountedSlotsMin && queueLength <= countedKeysMax;
         while (true)
         {
+            // A caller that counts reads only the key before its own, as for a lock.
+            AcquisitionRule readRule = countsHolders ? AcquisitionRule.Exclusive : rule;
             // Older keys can be deleted but never added. A stale read is therefore safe, provided that it includes the caller's own key.
             (List<KeyValue>? predecessors, long revision) = await Reader.ReadPredecessorsAsync(
-                rule, entry, allowsStaleRead: true, cancellationToken).InPlace();
+                readRule, entry, allowsStaleRead: true, cancellationToken).InPlace();
             if (revision < revisionMin)
-                (predecessors, revision) = await Reader.ReadPredecessorsAsync(rule, entry, allowsStaleRead: false, cancellationToken).InPlace();
+                (predecessors, revision) = await Reader.ReadPredecessorsAsync(readRule, entry, allowsStaleRead: false, cancellationToken).InPlace();
             if (predecessors is null)
                 return (WaitResult.Lost, null);
-            if (rule.FindChangeToAwait(Reader.Keys, predecessors) is not { } awaitedChange)
+            AcquisitionRule.AwaitedKeyChange? awaitedChange;
+            // The wait begins at the revision of the first read, so it does not miss a change between the two reads.
+            if (!countsHolders || predecessors.Count == 0)
+                awaitedChange = rule.FindChangeToAwait(Reader.Keys, predecessors);
+            else if (await Reader.CountPredecessorsAsync(entry, permit.Queue, revision, countedKeysMax, cancellationToken).InPlace() is { } count)
+                awaitedChange = AcquisitionRule.FindSlotChangeToAwait(Reader.Keys, predecessors, count, slots);
+            else
+            {
+                countsHolders = false;
+                continue;
+            }
+            if (awaitedChange is null)
             {
                 bool isEntryIntact = !rule.MustSignalSuccessor || await SignalSuccessorAsync(entry, cancellationToken).InPlace();
                 return (isEntryIntact ? WaitResult.Acquired : WaitResult.Lost, null);

@@ -111,6 +111,38 @@ internal sealed class WaitQueueReader(IKeyValueStore store, string name)
         }
     }
 
+    /// <summary>Counts the keys that are older than the caller's key, and reads only the newer keys and those that have changed.</summary>
+    /// <remarks>
+    /// The store's count includes the application's keys. So this checks each key once, for all waiters of the process. An unchecked key could only
+    /// make the result too high.
+    /// </remarks>
+    /// <param name="ownEntry">The caller's key.</param>
+    /// <param name="localQueue">Remembers up to which revision the keys are checked.</param>
+    /// <param name="revisionMin">The read must not be older than this.</param>
+    /// <param name="keysMax">The most keys to read.</param>
+    /// <param name="cancellationToken">Cancels the read.</param>
+    /// <returns>Null if the read is inconclusive, so that the caller must list the older keys.</returns>
+    public async ValueTask<long?> CountPredecessorsAsync(
+        WaitQueueEntry ownEntry, WaiterPermitQueue localQueue, long revisionMin, int keysMax, CancellationToken cancellationToken)
+    {
+        long checkedRevision = localQueue.ContendersOnlyRevision;
+        // Sort by value, because etcd 3.7 otherwise omits the leases from a keys-only read.
+        RangeOptions changedKeysOptions = new()
+        {
+            ModRevisionMin = Math.Min(checkedRevision + 1, ownEntry.CreateRevision),
+            SortBy = SortBy.Value,
+            KeysOnly = true,
+            Limit = keysMax,
+            Serializable = true,
+        };
+        RangeResult page = await store.RangeAsync(Keys, changedKeysOptions, cancellationToken).InPlace();
+        if (page.More || page.Revision < Math.Max(revisionMin, checkedRevision) || !page.Items.All(IsWaiterOrHolderKey)
+            || !page.Items.Any(pair => pair.CreateRevision == ownEntry.CreateRevision))
+            return null;
+        localQueue.ContendersOnlyRevision = page.Revision;
+        return page.Count - page.Items.Count(pair => pair.CreateRevision >= ownEntry.CreateRevision);
+    }
+
     private static int NextPageSize(int limit) => (int)Math.Min(int.MaxValue, (long)limit * PageGrowthFactor);
 
     private bool IsDirectChildKey(KeyValue pair) => !pair.Key.Span[_prefix.Length..].Contains((byte)'/');

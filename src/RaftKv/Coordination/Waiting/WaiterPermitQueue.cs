@@ -22,6 +22,9 @@ internal sealed class WaiterPermitQueue(string name, StoreRoute? route)
     /// <summary>Whether a thread is notifying a caller, and will then call <see cref="TakeNextToNotify"/> again.</summary>
     public bool IsNotifying { get; private set; }
 
+    /// <summary>A revision at which the name had only keys of holders and waiters, or 0. It needs no lock, as any such revision will do.</summary>
+    public long ContendersOnlyRevision { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     public bool IsEmpty => _admittedCount == 0 && FirstQueued is null;
 
     private WaiterPermit? FirstQueued => _queued?.First?.Value;
