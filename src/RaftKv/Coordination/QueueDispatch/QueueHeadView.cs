@@ -29,6 +29,9 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
     private BufferedQueueWatcher? _watch;
     private int _pageSize = PageSizeMin;
 
+    // Items with a claim need no attempt records. So within a long run of them, the pages leave the records out.
+    private bool _isAmongClaimedItems;
+
     // The index has every ready item whose ID sorts before this one.
     private string _firstUnreadId = QueueKeyLayout.KeyFolder.IdRangeStart;
 
@@ -62,7 +65,7 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
         _watch?.Dispose();
         (_watch, ItemIndex, SyncedRevision, _firstUnreadId, _pageSize) = (null, new(), 0, QueueKeyLayout.KeyFolder.IdRangeStart, PageSizeMin);
         Backlogs.Clear();
-        ReadClaimCount = 0;
+        (ReadClaimCount, _isAmongClaimedItems) = (0, false);
     }
 
     public void Dispose() => Reset();
@@ -228,7 +231,9 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
 
     private async ValueTask ReadPageAsync()
     {
-        QueueKeyLayout.KeyFolder[] folders = [keyLayout.Items, keyLayout.Claims, keyLayout.Attempts];
+        bool readsRecords = !_isAmongClaimedItems;
+        QueueKeyLayout.KeyFolder[] folders =
+            readsRecords ? [keyLayout.Items, keyLayout.Claims, keyLayout.Attempts] : [keyLayout.Items, keyLayout.Claims];
         IEnumerable<Operation> reads = folders.Select(folder => Operation.Range(
             folder.Between(_firstUnreadId, QueueKeyLayout.KeyFolder.IdRangeEnd),
             new RangeOptions { Limit = _pageSize, KeysOnly = folder != keyLayout.Claims }));
@@ -242,25 +247,32 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
         Dictionary<string, KeyValue> items = pages[0].Items.ToDictionary(keyLayout.Items.IdOf);
         Dictionary<string, KeyValue> claims = pages[1].Items.ToDictionary(keyLayout.Claims.IdOf);
         ReadClaimCount += claims.Count;
-        HashSet<string> attemptRecordIds = [.. pages[2].Items.Select(keyLayout.Attempts.IdOf)];
+        HashSet<string> attemptRecordIds = readsRecords ? [.. pages[2].Items.Select(keyLayout.Attempts.IdOf)] : [];
         // A trace context is the only record that a claim does not depend on.
         HashSet<string> idsWithRecords = [.. attemptRecordIds
             .Where(static id => !id.EndsWith(QueueKeyLayout.TraceContextKeySuffix, StringComparison.Ordinal)).Select(QueueKeyLayout.ItemIdOf)];
-        foreach (string id in items.Keys.Union(claims.Keys).Union(attemptRecordIds.Select(QueueKeyLayout.ItemIdOf)))
+        IEnumerable<string> orphanIds = claims.Keys.Concat(attemptRecordIds.Select(QueueKeyLayout.ItemIdOf)).Where(id => !items.ContainsKey(id));
+        bool areAllClaimed = true;
+        foreach (string id in items.Keys.Concat(orphanIds))
         {
             if (string.CompareOrdinal(id, endId) >= 0 || !QueueItemIdCodec.IsValid(id))
                 continue;
             if (items.TryGetValue(id, out KeyValue? item) && claims.TryGetValue(id, out KeyValue? claim))
+            {
                 RecordClaim(id, claim);
-            else if (item is not null && !QueueItemIdCodec.HasGroup(id) && !idsWithRecords.Contains(id))
+                continue;
+            }
+            areAllClaimed = false;
+            if (item is not null && readsRecords && !QueueItemIdCodec.HasGroup(id) && !idsWithRecords.Contains(id))
                 ItemIndex.AddOrReplace(ReadyQueueItem.NeverDelivered(id, item.CreateRevision));
             else
                 ItemIndex.AddOrReplace(new ReadyQueueItem(id, Attempts: null));
         }
+        _isAmongClaimedItems = areAllClaimed && _pageSize == PageSizeMax && endId != QueueKeyLayout.KeyFolder.IdRangeEnd;
         (_firstUnreadId, _pageSize) = (endId, Math.Min(2 * _pageSize, PageSizeMax));
         if (_watch is null)
             (SyncedRevision, IsQueuePaused, _watch) = (
-                readResult.Revision, pages[3].Count > 0,
+                readResult.Revision, pages[^1].Count > 0,
                 new BufferedQueueWatcher(context.Store, keyLayout.WatchedRange, readResult.Revision, wakeSignal.Set));
     }
 

@@ -20,6 +20,7 @@ public sealed class Queues
     private readonly QueueContext _context;
     private readonly PerSharingScope<QueueContext> _consumerContexts;
     private readonly OldestReadyItemFinder _oldestReadyFinder;
+    private readonly ClaimFinder _claimFinder;
     private readonly DueItemFinder _dueItemFinder = new();
     private readonly ConcurrentDictionary<(string Name, object SharingScope), QueueConsumer> _consumers = new();
     private QueueProducer? _lastProducer;
@@ -29,6 +30,7 @@ public sealed class Queues
         QueueItemIdGenerator idGenerator = new(store);
         _consumerContexts = new(store, () => new QueueContext(store, timeProvider, leasePool, idGenerator, probes.Current));
         (_store, _context, _oldestReadyFinder) = (store, _consumerContexts.Current, new OldestReadyItemFinder(store));
+        _claimFinder = new ClaimFinder(store);
     }
 
     /// <summary>Adds an item to the end of a queue.</summary>
@@ -350,7 +352,7 @@ public sealed class Queues
                 QueueEditor.ChangeEachAsync(claimRevisions.Keys, id => editor.RetryNowAsync(id, claimRevisions[id], cancellationToken))).InPlace();
     }
 
-    /// <summary>Describes a queue's consumers and running items. It reads the claims of all running, delayed and dead items.</summary>
+    /// <summary>Describes a queue's consumers and running items.</summary>
     internal ValueTask<QueueConsumerActivity> GetActivityAsync(string name, CancellationToken cancellationToken = default) =>
         CreateInspector(name).GetActivityAsync(cancellationToken);
 
@@ -362,7 +364,7 @@ public sealed class Queues
     internal QueueProducer ProducerFor(string name) =>
         _lastProducer is { } last && last.QueueName == name ? last : _lastProducer = new(_context, new QueueKeyLayout(name));
 
-    private QueueInspector CreateInspector(string name) => new(_context, new QueueKeyLayout(name));
+    private QueueInspector CreateInspector(string name) => new(_context, new QueueKeyLayout(name), _claimFinder);
 
     private QueueEditor CreateEditor(string name) => new(_store, new QueueKeyLayout(name));
 

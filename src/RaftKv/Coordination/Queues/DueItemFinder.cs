@@ -17,7 +17,7 @@ internal sealed class DueItemFinder
     {
         DateTimeOffset now = context.Now;
         LastScans lastScanByQueue = _lastScansBySharingScope.GetOrCreateValue(StoreEnvironment.SharingScopeOf(context.Store));
-        bool isIncremental = lastScanByQueue.TryRemove(keyLayout.QueueName, out (long Revision, DateTimeOffset NextDueAt) last)
+        bool isIncremental = lastScanByQueue.TryGetValue(keyLayout.QueueName, out (long Revision, DateTimeOffset NextDueAt) last)
             && now < last.NextDueAt;
         RangeOptions pageOptions = new() { Limit = PageSize, ModRevisionMin = isIncremental ? last.Revision + 1 : 0 };
         (long count, string? firstId, DateTimeOffset nextDueAt) = (0, null, isIncremental ? last.NextDueAt : DateTimeOffset.MaxValue);
@@ -39,6 +39,8 @@ internal sealed class DueItemFinder
         }
         if (isIncremental || firstPage!.More)
             lastScanByQueue[keyLayout.QueueName] = (firstPage!.Revision, nextDueAt);
+        else
+            lastScanByQueue.TryRemove(keyLayout.QueueName, out _);
         return (count, firstId);
 
         async ValueTask<TimeSpan> GetLeaseAgeAsync(DelayedItem item) => leaseAges.TryGetValue(item.LeaseId, out TimeSpan age) ? age

@@ -3,7 +3,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>Reads the state of one queue for operators. It writes nothing, and needs no watch or lease.</summary>
-internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLayout)
+internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLayout, ClaimFinder claimFinder)
 {
     /// <summary>After this many attempts, an item that is still retried is reported.</summary>
     public const int FailingItemAttemptThreshold = 5;
@@ -55,7 +55,7 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
 
     /// <summary>Returns the IDs of the running items, each with the revision of its claim.</summary>
     public async ValueTask<Dictionary<string, long>> FindRunningAsync(CancellationToken cancellationToken) =>
-        (await FindClaimsAsync(QueueItemState.Running, null, int.MaxValue, cancellationToken).InPlace())
+        (await claimFinder.FindRunningAsync(keyLayout, cancellationToken).InPlace())
             .ToDictionary(static entry => entry.Id, static entry => entry.Claim.Revision);
 
     public async ValueTask<QueueConsumerActivity> GetActivityAsync(CancellationToken cancellationToken)
@@ -65,8 +65,7 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
             Operation.Range(keyLayout.WaitingProcessKeys.AllKeys, CountOnlyOptions),
             Operation.Range(keyLayout.Attempts.AllKeys, PageOptions));
         RangeResult[] rangeResults = [.. (await Store.TransactAsync(readTransaction, cancellationToken).InPlace()).Results.Cast<RangeResult>()];
-        List<(string Id, QueueItemClaimRecord Claim)> runningClaims = await FindClaimsAsync(
-            QueueItemState.Running, null, int.MaxValue, cancellationToken).InPlace();
+        List<(string Id, QueueItemClaimRecord Claim)> runningClaims = await claimFinder.FindRunningAsync(keyLayout, cancellationToken).InPlace();
         DateTimeOffset now = context.Now;
         return new QueueConsumerActivity(
             (int)Math.Max(rangeResults[0].Count, rangeResults[1].Count), runningClaims.Count,
@@ -82,7 +81,8 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
             throw new InvalidRequestException(RequestError.LimitOutOfRange, $"The limit is {limit}, but must be between 1 and 1,000.");
         if (after is not null && !QueueItemIdCodec.IsValid(after))
             throw new ArgumentException($"'{after}' is not the ID of a queue item. Pass the previous page's Next, or null.", nameof(after));
-        List<(string Id, QueueItemClaimRecord Claim)> matchingClaims = await FindClaimsAsync(state, after, limit + 1, cancellationToken).InPlace();
+        List<(string Id, QueueItemClaimRecord Claim)> matchingClaims =
+            await claimFinder.FindAsync(keyLayout, state, after, limit + 1, cancellationToken).InPlace();
         List<QueueItemInfo?> items = [];
         foreach ((string Id, QueueItemClaimRecord Claim)[] group in matchingClaims.Take(limit).Chunk(ParallelReadsMax))
         {
@@ -96,23 +96,6 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
     // Subtracts the application's own keys that are on the first page. The count is therefore exact if the whole folder fits on that page.
     private static long CountQueueOwnedKeys(QueueKeyLayout.KeyFolder folder, OperationResult readResult) =>
         ((RangeResult)readResult).Count - ((RangeResult)readResult).Items.Count(pair => !QueueItemIdCodec.IsValid(folder.IdOf(pair)));
-
-    private async ValueTask<List<(string Id, QueueItemClaimRecord Claim)>> FindClaimsAsync(
-        QueueItemState state, string? afterId, int wantedCount, CancellationToken cancellationToken)
-    {
-        List<(string Id, QueueItemClaimRecord Claim)> matchingClaims = [];
-        KeyRange? remainingRange = afterId is null
-            ? keyLayout.Claims.AllKeys
-            : keyLayout.Claims.Between(afterId + '\0', QueueKeyLayout.KeyFolder.IdRangeEnd);
-        while (remainingRange is not null && matchingClaims.Count < wantedCount)
-        {
-            RangeResult page = await Store.RangeAsync(remainingRange, PageOptions, cancellationToken).InPlace();
-            matchingClaims.AddRange(page.Items.Select(pair => (Id: keyLayout.Claims.IdOf(pair), Claim: QueueItemClaimRecord.Decode(pair)))
-                .Where(entry => entry.Claim.State == state && QueueItemIdCodec.IsValid(entry.Id)));
-            remainingRange = page.More ? remainingRange.RemainderAfter(page.Items[^1].Key) : null;
-        }
-        return matchingClaims;
-    }
 
     // Returns null if the item was completed or deleted meanwhile.
     private async Task<QueueItemInfo?> ReadItemInfoAsync(string id, QueueItemClaimRecord claim, CancellationToken cancellationToken)

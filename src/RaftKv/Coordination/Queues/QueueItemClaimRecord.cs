@@ -24,14 +24,25 @@ internal readonly record struct QueueItemClaimRecord(
 
     public static QueueItemClaimRecord Decode(KeyValue claim) => DecodeValue(claim) with { Revision = claim.ModRevision };
 
-    private static QueueItemClaimRecord DecodeValue(KeyValue claim) =>
-        claim.ValueText.Split(' ', 4) is [var stateName, var sinceText, var untilText, var detail]
-            && Array.IndexOf(StateNames, stateName) is >= 0 and var stateIndex
-            ? new((QueueItemState)stateIndex, ParseUnixMillis(sinceText), ParseUnixMillis(untilText), detail)
-            : new(claim.Lease == 0 ? QueueItemState.Dead : TtlLeaseIdRange.Contains(claim.Lease) ? QueueItemState.Delayed : QueueItemState.Running,
-                StateEnteredAt: null);
+    // A scan decodes every claim of a queue, so the fields are not copied.
+    private static QueueItemClaimRecord DecodeValue(KeyValue claim)
+    {
+        ReadOnlySpan<char> text = claim.ValueText;
+        Span<Range> fields = stackalloc Range[4];
+        if (text.Split(fields, ' ') == fields.Length)
+        {
+            for (int state = 0; state < StateNames.Length; state++)
+            {
+                if (text[fields[0]].SequenceEqual(StateNames[state]))
+                    return new((QueueItemState)state, ParseUnixMillis(text[fields[1]]), ParseUnixMillis(text[fields[2]]), text[fields[3]].ToString());
+            }
+        }
+        return new(
+            claim.Lease == 0 ? QueueItemState.Dead : TtlLeaseIdRange.Contains(claim.Lease) ? QueueItemState.Delayed : QueueItemState.Running,
+            StateEnteredAt: null);
+    }
 
-    public static DateTimeOffset? ParseUnixMillis(string millisText) =>
+    public static DateTimeOffset? ParseUnixMillis(ReadOnlySpan<char> millisText) =>
         long.TryParse(millisText, NumberStyles.None, CultureInfo.InvariantCulture, out long unixMillis)
             && unixMillis <= QueueItemIdCodec.DueTimeMillisMax
             ? DateTimeOffset.FromUnixTimeMilliseconds(unixMillis)
