@@ -172,7 +172,7 @@ public sealed class QueueGroupTests(Homes homes)
         foreach (string group in (string[])["", new string('ä', 65)])
         {
             await Assert.ThrowsAsync<InvalidRequestException>(
-                nameof(group), () => queue.Store.Queues.EnqueueAsync(queue.Name, "item"u8.ToArray(), group).AsTask());
+                () => queue.Store.Queues.EnqueueAsync(queue.Name, "item"u8.ToArray(), group).AsTask());
         }
     }
 
