@@ -20,7 +20,7 @@ internal readonly record struct ServingDecision
     /// <summary>Whether the state must be replaced. The layers above then read nothing from it, not even without a read barrier.</summary>
     public bool IsRebuilding { get; init; }
 
-    /// <summary>Whether nothing is under way that needs every tick on time.</summary>
+    /// <summary>Whether nothing is in progress that needs every tick on time.</summary>
     public bool IsSettled { get; init; }
 
     public RaftParticipation Participation { get; init; }
