@@ -9,6 +9,7 @@ public sealed class SlowUplinkTests
 {
     private const int Megabit = 125_000;
     private const int WritersPerFollower = 4;
+    private const int AttemptsMax = 5;
 
     private static readonly TimeSpan RequestTime = TimeSpan.FromSeconds(4);
 
@@ -19,13 +20,20 @@ public sealed class SlowUplinkTests
     public async Task The_leader_hands_over_and_no_acknowledged_write_is_lost()
     {
         using TestNetwork network = TestNetwork.Create();
-        HostedServer[] servers = await HostedServer.LeaderFirstAsync(await HostedServer.StartThreeAsync(network));
+        HostedServer[] servers = await HostedServer.StartThreeAsync(network);
 
-        Task handover = servers[0].Process.ReportsAsync("its links hold up the commits");
-        await WriteBehindNarrowUplinkAsync(servers, servers[0], isDone: _ => handover.IsCompleted);
-        await handover;
+        // The narrow link drops heartbeats too, so the followers sometimes elect a new leader before the old one hands over.
+        for (int attempt = 1; ; attempt++)
+        {
+            HostedServer leader = (await HostedServer.LeaderFirstAsync(servers))[0];
+            Task succession = Until.True(async () => (await HostedServer.LeaderFirstAsync(servers))[0] != leader, "another member leads");
+            await WriteBehindNarrowUplinkAsync(servers, leader, isDone: _ => succession.IsCompleted);
+            await succession;
+            if (leader.Process.Log.Contains("its links hold up the commits", StringComparison.Ordinal))
+                break;
+            Assert.True(attempt < AttemptsMax, $"{attempt} leaders were deposed, and none handed over.");
+        }
 
-        await Until.True(async () => (await HostedServer.LeaderFirstAsync(servers))[0] != servers[0], "another member leads");
         await ExpectAcknowledgedKeysAsync(servers);
     }
 
