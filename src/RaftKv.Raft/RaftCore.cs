@@ -82,6 +82,22 @@ public sealed class RaftCore
     /// <summary>For tests that compare whole logs.</summary>
     internal Protocol Protocol => _protocol;
 
+    /// <summary>Whether <see cref="Persisted"/> could give the core work. If not, that call may wait until the core's next input.</summary>
+    internal bool IsWaitingForWrite => _protocol.IsWaitingForWrite;
+
+    /// <summary>Whether this member leads, and no read waits for the responses to its heartbeats.</summary>
+    internal bool IsLeaderWithoutReads => _protocol.Role is LeaderRole { HasPendingReads: false };
+
+    /// <summary>Null unless this member follows a leader, has written everything, and knows its whole log to be committed.</summary>
+    internal IdleFollower? AsIdleFollower =>
+        _protocol is { Role: FollowerRole, IsVoteDurable: true, IsWritingToDisk: false, Quiescence.IsQuiesced: false } && Leader != NodeId.None
+            && Commit == _protocol.Log.LastIndex && !_runner.IsFaulted
+            ? new IdleFollower(_protocol.HeaderTo(Leader), Commit)
+            : null;
+
+    /// <summary>The last entry of the log, and the last durable one.</summary>
+    internal (LogIndex Last, LogIndex Durable) LogEnd => (_protocol.Log.LastIndex, _protocol.Log.DurableIndex);
+
     private static ChangeResult FaultedChangeResult => new(ChangeStatus.Faulted, ChangeError.None, default, NodeId.None);
 
     /// <summary>Starts a member from what its disk holds. The core reports likely mistakes of its caller as <see cref="LoopWarning"/>.</summary>
@@ -399,6 +415,14 @@ public sealed class RaftCore
             throw new ArgumentException("This Ready was created by another RaftCore. Return it to the core that created it.", nameof(ready));
         _protocol.Outbox.Return(ready);
     }
+
+    /// <summary>
+    /// Makes the core one of many that take turns. It uses their pools, and evicts an entry as soon as neither it nor a follower needs it.
+    /// </summary>
+    internal void ShareMemory(CorePools pools) => _protocol.ShareMemory(pools);
+
+    /// <summary>Whether this member leads, and every peer has an entry and has responded within the election timeout.</summary>
+    internal bool DoAllPeersKeepUp(LogIndex index) => _protocol.Role is LeaderRole leader && leader.Replicator.DoAllPeersKeepUp(index);
 
     private void Warn(LoopWarningKind kind, string message) => _runner.ReportEvent(
         new LoopWarning { Term = Term, Kind = kind, Message = message }, static (protocol, warning) => protocol.Outbox.Add(warning));

@@ -57,9 +57,10 @@ internal sealed class CommandApplier(
 
     private AppliedInput ApplyEntriesAfter(LogIndex lastApplied, IReadOnlyList<ReadOnlyMemory<Entry>> pages)
     {
-        foreach (ReadOnlyMemory<Entry> page in pages)
+        // A foreach would allocate an enumerator for each batch.
+        for (int i = 0; i < pages.Count; i++)
         {
-            foreach (Entry entry in page.Span)
+            foreach (Entry entry in pages[i].Span)
             {
                 if (entry.Index <= lastApplied)
                     continue;

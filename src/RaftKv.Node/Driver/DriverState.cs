@@ -18,4 +18,10 @@ internal sealed class DriverState(RaftStatus initialStatus)
 
     /// <summary>Whether the group is quiesced (<see cref="RaftStatus.IsQuiesced"/>).</summary>
     public bool IsQuiesced { get; set; }
+
+    /// <summary>
+    /// Whether the last review found the member ready and with nothing in progress, and it has only replicated and served requests since. No fact of
+    /// the serving policy has then changed. Whatever may change one clears this, and the next tick reviews the member again.
+    /// </summary>
+    public bool IsSteady { get; set; }
 }

@@ -28,6 +28,7 @@ internal sealed class NodeDriver
 
     private readonly RaftCore _core;
     private readonly DriverState _state;
+    private readonly MemberLifecycle _lifecycle;
     private readonly DriverContext _context;
     private readonly MembershipManager _membership;
     private readonly StartupElectionTrigger _startupElection;
@@ -51,6 +52,9 @@ internal sealed class NodeDriver
     // Reported at the next tick, to avoid a loop: the core reacts with a message, which a full queue would drop and report again immediately.
     private readonly SortedSet<NodeId> _unreachablePeers = [];
 
+    // Whether a tick has reviewed the member since the last pump, and only routine inputs have followed.
+    private bool _isReviewed;
+
     /// <summary>Connects a core to its log, state machine, transport and observer. Call <see cref="Start"/> next.</summary>
     public NodeDriver(
         NodeDriverOptions options, RaftCore core, ILogSink log, IApplySink machine, ITransport transport, INodeObserver observer)
@@ -58,6 +62,7 @@ internal sealed class NodeDriver
         RaftStatus initialStatus = core.Status;
         (_core, _state) = (core, new DriverState(initialStatus));
         _context = new DriverContext(options, core, log, machine, transport, observer, _state);
+        _lifecycle = _context.Lifecycle;
         _membership = new MembershipManager(_context, initialStatus);
         _startupElection = new StartupElectionTrigger(_context, core.Term);
         _snapshots = new SnapshotAndRetentionCoordinator(_context, initialStatus);
@@ -81,8 +86,11 @@ internal sealed class NodeDriver
     /// <summary>What the member may do now.</summary>
     public ServingDecision Serving => _monitor.Decision;
 
+    /// <inheritdoc cref="DriverState.IsSteady"/>
+    public bool IsSteady => _state.IsSteady;
+
     /// <summary>Why the driver stopped, or null while it runs. A stopped driver rejects requests and ignores all other inputs.</summary>
-    public RaftKvException? StopReason => _context.Lifecycle.StopReason;
+    public RaftKvException? StopReason => _lifecycle.StopReason;
 
     /// <summary>
     /// Whether the log is being repaired (<see cref="NodeDriverOptions.Damage"/>). Until that ends, the member rejects requests and takes no part in
@@ -145,13 +153,13 @@ internal sealed class NodeDriver
     public LogIndex Commit => _core.Commit;
 
     /// <summary>The number of this node's pending proposals.</summary>
-    public int PendingProposals => _requests.Proposals.Count;
+    public int PendingProposals => _requests.IsInUse ? _requests.Proposals.Count : 0;
 
     /// <summary>Whether a proposal has used more than half of its timeout, because of overload or because no leader accepts it.</summary>
     public bool IsBehind => _requests.Proposals.IsBacklogged(_state.CurrentTick);
 
     /// <summary>The number of this node's pending reads.</summary>
-    public int PendingReads => _requests.Reads.Count;
+    public int PendingReads => _requests.IsInUse ? _requests.Reads.Count : 0;
 
     /// <summary>
     /// Whether the group is quiesced (<see cref="RaftStatus.IsQuiesced"/>) and has no pending work. Ticks may then be delayed and batched, but must
@@ -163,8 +171,19 @@ internal sealed class NodeDriver
     public bool HasOutput => _core.HasReady;
 
     /// <summary>Whether the driver runs, and no request, stop, installation or rebuild is in progress.</summary>
-    public bool HasNoPendingWork => _unreachablePeers.Count == 0 && _executor.PendingRequestCount == 0
-        && _context.Options.WitnessEraser is not { IsErasing: true } && Serving.IsSettled;
+    public bool HasNoPendingWork => _requests.Count == 0 && (IsSteady || IsSettled);
+
+    /// <inheritdoc cref="RaftCore.IsWaitingForWrite"/>
+    public bool IsWaitingForWrite => _core.IsWaitingForWrite;
+
+    /// <inheritdoc cref="RaftCore.IsLeaderWithoutReads"/>
+    public bool IsLeaderWithoutReads => _core.IsLeaderWithoutReads;
+
+    /// <inheritdoc cref="RaftCore.AsIdleFollower"/>
+    public IdleFollower? AsIdleFollower => _core.AsIdleFollower;
+
+    /// <inheritdoc cref="RaftCore.LogEnd"/>
+    public (LogIndex Last, LogIndex Durable) LogEnd => _core.LogEnd;
 
     /// <inheritdoc cref="RaftCore.UnwrittenBytes"/>
     public long UnwrittenBytes => _core.UnwrittenBytes;
@@ -177,6 +196,15 @@ internal sealed class NodeDriver
 
     /// <summary>The core's status. Each call allocates.</summary>
     public RaftStatus Status => _core.Status;
+
+    private bool IsSettled => _unreachablePeers.Count == 0 && _membership.PendingRequestCount == 0 && _requests.LeadershipTransfers.PendingCount == 0
+        && _context.Options.WitnessEraser is not { IsErasing: true } && Serving.IsSettled;
+
+    private bool IsHalfOrFullElectionTimeout =>
+        _state.CurrentTick % _context.Options.ElectionTicks is var ticks && (ticks == 0 || ticks == _context.Options.ElectionTicks / 2);
+
+    /// <inheritdoc cref="RaftCore.ShareMemory"/>
+    public void ShareMemory(CorePools pools) => _core.ShareMemory(pools);
 
     /// <inheritdoc cref="RaftCore.Limit"/>
     public void Limit(in EntryLimits limits) => _core.Limit(in limits);
@@ -196,6 +224,8 @@ internal sealed class NodeDriver
     /// <summary>Handles one input. The resulting work is dispatched by the next <see cref="Pump"/>.</summary>
     public void Handle(NodeInput input)
     {
+        if (input is not (MessagesInput or TickInput or PersistedInput or AppliedInput or ProposalInput or ReadInput))
+            (_state.IsSteady, _isReviewed) = (false, false);
         ServingDecision serving = Serving;
         if (TryRefuse(input, serving) || serving.NextAction == DriverAction.None || TryHandleLifecycleInput(input))
             return;
@@ -212,13 +242,15 @@ internal sealed class NodeDriver
     {
         if (StopReason is not null)
             return;
-        _stopCoordinator.AdvanceClusterShutdown();
-        if (TryEndWaitForPeers() && QuestionsList)
-            CampaignIfSoleVoter();
+        if (!IsSteady)
+        {
+            _stopCoordinator.AdvanceClusterShutdown();
+            if (TryEndWaitForPeers() && QuestionsList)
+                CampaignIfSoleVoter();
+        }
         ServingDecision serving = Serving;
         if (!serving.RunsCore)
             return;
-        _inFlightReadies?.ReturnCompletedToCore();
         do
         {
             _requests.SubmitToCore(serving);
@@ -226,27 +258,45 @@ internal sealed class NodeDriver
                 _readyDispatcher.Dispatch(_core.TakeReady());
             if (serving.NextAction == DriverAction.AwaitInstallation)
                 return;
-            _requests.Proposals.CompleteCommitted(_core);
-            _requests.CatchUpTracker.UpdateIsCaughtUp();
-            _membership.ReportCommittedChanges();
-            _requests.MustResubmitToCore |= _membership.AdvanceRequests(_core) && _core.HasReady;
-            if (_context.Lifecycle is { IsStopRequested: true, StopReason: null })
-                _stopCoordinator.AdvanceGracefulStop();
+            if (_requests.IsInUse)
+                _requests.Proposals.CompleteCommitted(_core);
+            if (!IsSteady)
+                AdvanceTransitions();
         }
         while (_requests.MustResubmitToCore && StopReason is null);
-        if (_inFlightReadies is not null && StopReason is null && !_core.HasReady)
+        if (_inFlightReadies is not null && (_requests.IsInUse || !IsSteady) && StopReason is null && !_core.HasReady)
             _requests.Proposals.RecycleCommandBuffers(_core, _inFlightReadies, Applied);
-        // A removed member stops only here, after its last messages to the others have been dispatched. A leader contacts only members, so
-        // a removal that it sends is followed by a new addition.
-        if (_membership.IsSelfRemoved(_core.Commit) && (Leader == NodeId.None || Role == Role.Leader))
-            Stop(NodeErrorFactory.RemovedFromCluster(_context.Options.Self));
-        if (StopReason is null)
-            _executor.AfterDispatch(serving.NextAction);
+        if (!IsSteady)
+            ActOnDecision(serving.NextAction);
+        else if (_core.Protocol.Options.Audit)
+            Invariant.Check(ServingPolicy.Decide(_monitor.ReadFacts()) == serving);
     }
 
     /// <summary>Fails all pending requests and rejects later ones. Idempotent.</summary>
     /// <param name="reason">The error for those requests. Each request gets its own write outcome.</param>
     public void Stop(RaftKvException reason) => _executor.Stop(reason);
+
+    private void AdvanceTransitions()
+    {
+        _requests.CatchUpTracker.UpdateIsCaughtUp();
+        _membership.ReportCommittedChanges();
+        _requests.MustResubmitToCore |= _membership.AdvanceRequests(_core) && _core.HasReady;
+        if (_lifecycle is { IsStopRequested: true, StopReason: null })
+            _stopCoordinator.AdvanceGracefulStop();
+    }
+
+    private void ActOnDecision(DriverAction action)
+    {
+        // A removed member stops only here, after its last messages to the others have been dispatched. A leader contacts only members, so
+        // a removal that it sends is followed by a new addition.
+        if (_membership.IsSelfRemoved(_core.Commit) && (Leader == NodeId.None || Role == Role.Leader))
+            Stop(NodeErrorFactory.RemovedFromCluster(_context.Options.Self));
+        if (StopReason is null)
+            _executor.AfterDispatch(action);
+        _state.IsSteady = _isReviewed && IsSettled && !_lifecycle.IsApplicationDrained && !QuestionsList
+            && _membership.IsConfigurationCommitted(_core.Commit) && NotReadyReason is null;
+        _isReviewed = false;
+    }
 
     private bool TryRefuse(NodeInput input, in ServingDecision serving)
     {
@@ -433,9 +483,22 @@ internal sealed class NodeDriver
             _warnings.OnStopAnnounced(from);
     }
 
+    // Loading all parts of a thousand drivers at every tick would cost more than their work. A steady member's parts have no urgent deadlines.
     private void HandleTick(DriverAction nextAction)
     {
         _state.CurrentTick++;
+        if (IsSteady && _context.Options.SharesHost && !IsHalfOrFullElectionTimeout)
+        {
+            _core.Tick();
+            _requests.Tick();
+            return;
+        }
+        (_state.IsSteady, _isReviewed) = (false, true);
+        Review(nextAction);
+    }
+
+    private void Review(DriverAction nextAction)
+    {
         _shutdown.Tick();
         if (nextAction == DriverAction.AwaitInstallation)
         {
@@ -448,12 +511,11 @@ internal sealed class NodeDriver
         _membership.FormatTracker.Tick(_core, _context.Transport);
         _membership.DuplicateBootstrapGuard.Tick();
         _core.Tick();
-        if (Role == Role.Leader && !_state.IsQuiesced && _state.CurrentTick % Math.Max(1, _context.Options.ElectionTicks / 2) == 0)
+        if (Role == Role.Leader && !_state.IsQuiesced && IsHalfOrFullElectionTimeout)
             _context.Options.Links?.Watch(_membership.Configuration);
         _startupElection.Tick();
+        _requests.Tick();
         _readiness.Tick();
-        _requests.ScheduleRetry();
-        _requests.FailExpired();
         _requests.LeadershipTransfers.Tick(_state.CurrentTick, _core);
         _executor.ActOn(_divergence.CheckForDamage(_membership.Configuration));
         if (nextAction == DriverAction.TransferLeadership)
@@ -470,6 +532,7 @@ internal sealed class NodeDriver
     {
         Invariant.Check(appliedInput.Through.Index > _state.AppliedIndex);
         _state.AppliedIndex = appliedInput.Through.Index;
+        _state.IsSteady &= !IsPartiallyRestored;
         _core.Applied(_state.AppliedIndex);
         _requests.OnApplied(appliedInput, serving);
     }

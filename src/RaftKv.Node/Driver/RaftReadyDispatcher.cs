@@ -13,14 +13,18 @@ internal sealed class RaftReadyDispatcher(
     DriverContext context, ServingMonitor monitor, ServingExecutor executor, RaftEventDispatcher eventDispatcher, PendingNodeRequests requests,
     SnapshotAndRetentionCoordinator snapshots, InFlightReadyTracker? inFlightReadies, SplitBrainCoordinator? splitBrain)
 {
+    private readonly DriverState _state = context.State;
+
     public void Dispatch(Ready ready)
     {
+        if (!ready.Events.IsEmpty || !ready.Snapshots.IsEmpty)
+            _state.IsSteady = false;
         if (StopIfFormatUnsupported(ready))
             return;
         ReportConfigurations(ready);
         if (ready.Persist is { } batch)
         {
-            context.DataGap?.OnEntries(batch.Entries);
+            LookForGap(batch.Entries);
             if (StrippedEntries.HasPayloads(batch.Entries.Span))
                 context.Options.WitnessEraser?.BeforeStoringData();
         }
@@ -40,7 +44,7 @@ internal sealed class RaftReadyDispatcher(
         {
             Invariant.Check(ready.Apply.Span[^1].Index <= context.Core.Commit);
             snapshots.OnApplying(ready.Apply.Span);
-            context.DataGap?.OnEntries(ready.Apply);
+            LookForGap(ready.Apply);
             // The commands after a gap would run on an incomplete state.
             context.ApplySink.Apply(context.HasDataGap ? StrippedEntries.Strip(ready.Apply) : ready.Apply);
         }
@@ -48,7 +52,7 @@ internal sealed class RaftReadyDispatcher(
             context.LogSink.Read(range);
         foreach (ProposalResult result in ready.Proposals.Span)
             requests.Proposals.OnForwardResponse(result, context.Core);
-        LogIndex readableIndex = ready.Reads.IsEmpty || monitor.Decision.HoldsAcceptedRequests ? LogIndex.Zero : context.State.AppliedIndex;
+        LogIndex readableIndex = ready.Reads.IsEmpty || monitor.Decision.HoldsAcceptedRequests ? LogIndex.Zero : _state.AppliedIndex;
         foreach (ReadResult result in ready.Reads.Span)
         {
             requests.Reads.OnReadResult(result, readableIndex);
@@ -58,7 +62,13 @@ internal sealed class RaftReadyDispatcher(
             eventDispatcher.Dispatch(raftEvent);
         foreach (SnapshotOrder snapshotRequest in ready.Snapshots.Span)
             snapshots.HandleFetchRequest(snapshotRequest);
-        inFlightReadies?.Add(ready, isSentToLog);
+        inFlightReadies?.OnDispatched(ready, isSentToLog);
+    }
+
+    private void LookForGap(ReadOnlyMemory<Entry> entries)
+    {
+        context.DataGap?.OnEntries(entries);
+        _state.IsSteady &= !context.HasDataGap;
     }
 
     private void ReportConfigurations(Ready ready)

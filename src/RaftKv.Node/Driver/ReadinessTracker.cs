@@ -61,7 +61,6 @@ internal sealed class ReadinessTracker(
 
     public void Tick()
     {
-        catchUpTracker.Tick();
         if (catchUpTracker.LeaderlessTicks == 0)
         {
             membership.WipedVoters.Clear();

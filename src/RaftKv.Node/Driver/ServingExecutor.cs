@@ -48,6 +48,7 @@ internal sealed class ServingExecutor(
 
     public void ActOn(Finding finding)
     {
+        context.State.IsSteady &= finding.Kind == FindingKind.None;
         switch (finding.Kind)
         {
             case FindingKind.MustStop:
@@ -97,6 +98,7 @@ internal sealed class ServingExecutor(
     {
         if (context.Lifecycle.StopReason is not null)
             return;
+        context.State.IsSteady = false;
         context.Lifecycle.Stop(reason);
         // A request leaves its list before it is failed. So if failing one throws, another pass reaches the rest.
         int pendingCount;

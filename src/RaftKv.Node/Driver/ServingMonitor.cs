@@ -12,6 +12,7 @@ internal sealed class ServingMonitor(
     DriverContext context, ServingExecutor executor, SplitBrainCoordinator? splitBrain, StateDivergenceDetector divergence,
     SnapshotAndRetentionCoordinator snapshots, FormerWitnessCoordinator formerWitness)
 {
+    private readonly DriverState _state = context.State;
     private ServingFacts _decidedFacts;
     private ServingDecision _decision = ServingPolicy.Decide(default);
 
@@ -19,6 +20,8 @@ internal sealed class ServingMonitor(
     {
         get
         {
+            if (_state.IsSteady)
+                return _decision;
             ServingFacts facts = ReadFacts();
             if (facts != _decidedFacts)
                 (_decidedFacts, _decision) = (facts, ServingPolicy.Decide(facts));

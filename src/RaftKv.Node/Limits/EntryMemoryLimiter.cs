@@ -1,3 +1,4 @@
+using System.Numerics;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Limits;
@@ -24,6 +25,7 @@ internal sealed class EntryMemoryLimiter(long cachedBytesMax, long unwrittenByte
 
     // The apply limit of a group that has the host to itself.
     private readonly long _singleGroupApplyBytesMax = Math.Min(8 * 1024 * 1024, cachedBytesMax / 4 / ApplyMemoryFactor);
+    private readonly long _usageStepBytes = 1L << BitOperations.Log2((ulong)(unwrittenBytesMax / 64));
     private readonly MemoryQuota _cachedEntriesQuota = new(cachedBytesMax);
     private readonly MemoryQuota _unwrittenEntriesQuota = new(unwrittenBytesMax);
     private int _groupCount;
@@ -60,8 +62,8 @@ internal sealed class EntryMemoryLimiter(long cachedBytesMax, long unwrittenByte
         int groupCount = Math.Max(1, Volatile.Read(ref _groupCount));
         long windowBytes = cachedBytesMax / 4 / groupCount;
         long minApplyBytes = Math.Max(1, cachedBytesMax / 4 / ApplyMemoryFactor / groupCount);
-        long freeBytes = cachedBytesMax / 2 - (CachedBytes - usage.CachedBytes);
-        long unwrittenBytesAllowed = SingleGroupUnwrittenBytesMax - (UnwrittenBytes - usage.UnwrittenBytes);
+        long freeBytes = cachedBytesMax / 2 - RoundUp(CachedBytes - usage.CachedBytes);
+        long unwrittenBytesAllowed = SingleGroupUnwrittenBytesMax - RoundUp(UnwrittenBytes - usage.UnwrittenBytes);
         return new EntryLimits(
             Math.Min(InMemoryLogWindowBytesMax, windowBytes),
             Math.Clamp(freeBytes / 2 / ApplyMemoryFactor, minApplyBytes, Math.Max(minApplyBytes, _singleGroupApplyBytesMax)),
@@ -80,4 +82,7 @@ internal sealed class EntryMemoryLimiter(long cachedBytesMax, long unwrittenByte
             _unwrittenEntriesQuota.ReserveIgnoringLimit(currentUsage.UnwrittenBytes - recordedUsage.UnwrittenBytes);
         recordedUsage = currentUsage;
     }
+
+    // Otherwise every entry of any group would change the limits of all.
+    private long RoundUp(long bytesOfOtherGroups) => (bytesOfOtherGroups + _usageStepBytes - 1) & -_usageStepBytes;
 }

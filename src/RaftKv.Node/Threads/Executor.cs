@@ -18,7 +18,16 @@ internal abstract class Executor
     /// <summary>The synchronization context that jobs must run in, or null if this executor does not provide one.</summary>
     protected SynchronizationContext? SyncContext { get; }
 
-    public void Enqueue(IPoolWorkItem work) => Enqueue(new Job(static work => ((IPoolWorkItem)work!).Run(), work));
+    public void Enqueue(IPoolWorkItem work) => Enqueue(ToJob(work));
+
+    /// <summary>Queues one of several jobs. It may wait until <see cref="WakeThreads"/> is called, so that a thread is woken only once.</summary>
+    public void EnqueueWithoutWaking(IPoolWorkItem work) => EnqueueWithoutWaking(ToJob(work));
+
+    /// <summary>Starts the jobs of <see cref="EnqueueWithoutWaking(IPoolWorkItem)"/>.</summary>
+    public virtual void WakeThreads()
+    {
+        // Those jobs have been started already, unless an executor overrides both methods.
+    }
 
     public void Enqueue(Action work) => Enqueue(new Job(static work => ((Action)work!)(), work));
 
@@ -60,6 +69,10 @@ internal abstract class Executor
     public abstract Task StopAsync();
 
     protected abstract void Enqueue(Job job);
+
+    protected virtual void EnqueueWithoutWaking(Job job) => Enqueue(job);
+
+    private static Job ToJob(IPoolWorkItem work) => new(static work => ((IPoolWorkItem)work!).Run(), work);
 
     private static async Task RunAndCompleteAsync<T>(Func<Task<T>> job, TaskCompletionSource<T> completion)
     {

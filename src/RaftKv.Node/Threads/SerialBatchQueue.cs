@@ -68,6 +68,9 @@ internal sealed class SerialBatchQueue<T>(Executor executor, Func<List<T>, Value
     /// <summary>Schedules the queue on its pool.</summary>
     public void Schedule() => executor.Enqueue(this);
 
+    /// <inheritdoc cref="Executor.EnqueueWithoutWaking(IPoolWorkItem)"/>
+    public void ScheduleWithoutWaking() => executor.EnqueueWithoutWaking(this);
+
     /// <summary>Processes the only queued item on the caller's thread. If more have been queued meanwhile, the pool processes them all.</summary>
     public void RunInline() => _ = ProcessNextBatchAsync(itemsMax: 1);
 

@@ -24,6 +24,7 @@ internal sealed class WorkerPool : Executor
     // One signal per idle thread. It is set outside the lock, because the woken thread takes the lock next.
     private readonly Stack<AutoResetSignal> _idleThreadSignals = new();
     private int _threadCount;
+    private int _jobsWithoutThread;
     private bool _isStopping;
 
     // Whether a thread has taken a job since the last call to AddThreadIfBlocked.
@@ -65,15 +66,36 @@ internal sealed class WorkerPool : Executor
         using (Uninterruptible.Enter(_lock))
         {
             _queuedJobs.Enqueue(job);
-            if (_idleThreadSignals.TryPop(out idleThreadSignal))
-                _wakingThreadCount++;
-            else if (_threadCount < _regularThreadsMax)
-                StartThread();
-            else if (DetectsStalls)
-                _stallCheckTimer ??= TimerThreadTimeProvider.Instance.CreateTimer(
-                    static pool => ((WorkerPool)pool!).AddThreadIfBlocked(), this, StallCheckInterval, StallCheckInterval);
+            idleThreadSignal = FindThread();
         }
         idleThreadSignal?.Set();
+    }
+
+    protected override void EnqueueWithoutWaking(Job job)
+    {
+        using (Uninterruptible.Enter(_lock))
+        {
+            _queuedJobs.Enqueue(job);
+            _jobsWithoutThread++;
+        }
+    }
+
+    public override void WakeThreads()
+    {
+        while (Volatile.Read(ref _jobsWithoutThread) > 0)
+        {
+            AutoResetSignal? idleThreadSignal;
+            using (Uninterruptible.Enter(_lock))
+            {
+                // A running thread may have taken some. One more round than there are threads starts the check for stalls.
+                _jobsWithoutThread = Math.Min(_jobsWithoutThread, Math.Min(_queuedJobs.Count, _regularThreadsMax + 1));
+                if (_jobsWithoutThread == 0)
+                    return;
+                _jobsWithoutThread--;
+                idleThreadSignal = FindThread();
+            }
+            idleThreadSignal?.Set();
+        }
     }
 
     /// <summary>Called periodically. Starts an extra thread if jobs are waiting and none was taken since the last call.</summary>
@@ -107,6 +129,19 @@ internal sealed class WorkerPool : Executor
         }
         _stopCompletion.TrySetResult();
         return _stopCompletion.Task;
+    }
+
+    // Provides for one queued job. Returns the signal of an idle thread, which the caller must set.
+    private AutoResetSignal? FindThread()
+    {
+        if (_idleThreadSignals.TryPop(out AutoResetSignal? idleThreadSignal))
+            _wakingThreadCount++;
+        else if (_threadCount < _regularThreadsMax)
+            StartThread();
+        else if (DetectsStalls)
+            _stallCheckTimer ??= TimerThreadTimeProvider.Instance.CreateTimer(
+                static pool => ((WorkerPool)pool!).AddThreadIfBlocked(), this, StallCheckInterval, StallCheckInterval);
+        return idleThreadSignal;
     }
 
     private void StartThread()

@@ -88,8 +88,8 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             });
         _driverRunner = new GroupDriverRunner(
             _driverFactory.CreateDriver, _machineRunner.ScheduleOrReturnApplyWork,
-            new GroupStatusReporter(StatusPublisher, () => Admission.WaitingCount), new GroupMemoryShare(host.MemoryBudget.EntryLimiter, _testHooks),
-            leaseClock, _testHooks);
+            new GroupStatusReporter(StatusPublisher, () => Admission.WaitingCount),
+            new GroupMemoryShare(host.MemoryBudget.EntryLimiter, _testHooks, ownsHost ? null : host.Loop.CorePools), leaseClock, _testHooks);
         _driverRunner.PublishStatus();
         if (options.JoinThrough is not null && !_driverFactory.WasMemberAtDriverCreation)
             _joinWorker = new(this, host.Transport.MembershipForwarder!, host.Services, options, options.Address ?? host.ListenEndPoint!);

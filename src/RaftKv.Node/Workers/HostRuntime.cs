@@ -52,7 +52,6 @@ internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
         long createdAt = IdentityFile.LastWriteUnixSeconds(directory.Root);
         Executor CreateExecutor(ExecutorKind kind) => Scheduler.CreateExecutor(kind, $"{options.ClusterId}/{options.NodeId}", FaultAllGroups);
         _loopThread = CreateExecutor(ExecutorKind.Loop);
-        Loop = new NodeEventLoop(_loopThread, Scheduler, MemoryBudget.ReceivedMessageQuota, MemoryBudget.EntryLimiter);
         Services = new HostServices(
             options.NodeId,
             CreateExecutor(ExecutorKind.Apply),
@@ -61,6 +60,7 @@ internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
             _clock,
             new NodeMetrics(options),
             logger);
+        Loop = new NodeEventLoop(_loopThread, Services.ApplyThreads, Scheduler, MemoryBudget);
         Overload = new OverloadReporter(logger, _clock, () => $"Node {_self}", () => Metrics.RecordRefusedRequest(RaftKvError.Busy));
         LogReadLimiter = new LogReadLimiter(MemoryBudget.LogReadQuota, options.PayloadBytesMax, WorkThreads, Scheduler.ProcessorCount);
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;

@@ -1,13 +1,14 @@
 namespace RaftKv.Raft.Log;
 
 /// <summary>A pool of reusable entry chunks.</summary>
-internal sealed class EntryChunkPool
+/// <param name="busyCores">For how many busy cores it has room.</param>
+internal sealed class EntryChunkPool(int busyCores)
 {
     // In steady state, the window releases one chunk for each that it takes. A member that is catching up takes several first, enough for one log
-    // read or a few messages. The pool holds at most 128 KiB.
-    private const int ChunksMax = 16;
+    // read or a few messages. That is at most 128 KiB.
+    private const int ChunksPerCoreMax = 16;
 
-    private BoundedPool<EntryChunk> _freeChunks = new(ChunksMax);
+    private BoundedPool<EntryChunk> _freeChunks = new(busyCores * ChunksPerCoreMax);
 
     public EntryChunk Rent(LogIndex firstIndex, long startByteOffset, long bytesMax)
     {

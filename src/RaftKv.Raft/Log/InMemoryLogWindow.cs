@@ -8,7 +8,6 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
     private const long ChunkBytesMax = 512 * 1024;
 
     private readonly List<EntryChunk> _chunks = [];
-    private readonly EntryChunkPool _pool = new();
     private EntryChunk? _lastChunk;
 
     // A copy of the first chunk's offset. The window's size is read after every input, when the chunks of an idle group are not in the CPU's cache.
@@ -39,12 +38,12 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
         }
     }
 
-    public void Append(Entry entry)
+    public void Append(Entry entry, EntryChunkPool pool)
     {
         Invariant.Check(entry.Index == EndIndex);
         if (_lastChunk is null || _lastChunk.IsFull)
         {
-            _lastChunk = _pool.Rent(EndIndex, EndByteOffset, Math.Clamp(TargetBytes / 2, ChunkBytesMin, ChunkBytesMax));
+            _lastChunk = pool.Rent(EndIndex, EndByteOffset, Math.Clamp(TargetBytes / 2, ChunkBytesMin, ChunkBytesMax));
             _chunks.Add(_lastChunk);
             _firstChunkByteOffset = _chunks[0].StartByteOffset;
         }

@@ -58,10 +58,10 @@ internal sealed class RaftLog
 
     public Entry this[LogIndex index] => _window[index];
 
-    public void Append(Entry entry)
+    public void Append(Entry entry, EntryChunkPool pool)
     {
         _terms.Append(entry.Position);
-        _window.Append(entry);
+        _window.Append(entry, pool);
     }
 
     /// <summary>

@@ -13,10 +13,10 @@ public abstract class Message
 
     private protected Message(MessageKind kind) => Kind = kind;
 
-    /// <summary>Creates a pooled message from this member. The recipient, term and body are set on each use.</summary>
+    /// <summary>Creates a pooled message. The header and the body are set on each use.</summary>
     [SetsRequiredMembers]
-    private protected Message(MessageKind kind, RaftOptions senderOptions)
-        : this(kind) => _header = new MessageHeader(senderOptions.Group, senderOptions.Self, NodeId.None, default, senderOptions.Incarnation);
+    private protected Message(MessageKind kind, in MessageHeader header)
+        : this(kind) => _header = header;
 
     /// <summary>The kind of message.</summary>
     public MessageKind Kind { get; }
@@ -45,8 +45,8 @@ public abstract class Message
             throw new InvalidOperationException($"This {Kind} was used after its {nameof(Ready)} was returned to the Raft core.");
     }
 
-    /// <summary>Prepares a pooled message for a new recipient and term.</summary>
-    internal void ResetHeaderForReuse(NodeId to, Term term) => (_header, _isReturnedToPool) = (_header with { To = to, Term = term }, false);
+    /// <summary>Prepares a pooled message for its next use.</summary>
+    internal void ResetHeaderForReuse(in MessageHeader header) => (_header, _isReturnedToPool) = (header, false);
 
     /// <summary>Marks the message as returned to the core, so that further use fails.</summary>
     internal void MarkReturnedToPool()

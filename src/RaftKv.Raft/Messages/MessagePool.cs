@@ -3,44 +3,45 @@ using RaftKv.Raft.Log;
 namespace RaftKv.Raft.Messages;
 
 /// <summary>Creates the frequent kinds of messages, and reuses returned instances where possible.</summary>
-internal sealed class MessagePool(RaftOptions options)
+/// <param name="busyCores">For how many busy cores it has room.</param>
+internal sealed class MessagePool(int busyCores)
 {
-    // The pool size for each kind. It covers a group's messages in flight at typical latency. A larger pool would waste memory in idle groups.
+    // The pool size for each kind and core. It covers a group's messages in flight at typical latency. A larger pool would waste memory in idle groups.
     private const int MessagesPerKindMax = 128;
 
-    private BoundedPool<AppendRequest> _appendRequests = new(MessagesPerKindMax);
-    private BoundedPool<AppendResponse> _appendResponses = new(MessagesPerKindMax);
-    private BoundedPool<Heartbeat> _heartbeats = new(MessagesPerKindMax);
-    private BoundedPool<HeartbeatResponse> _heartbeatResponses = new(MessagesPerKindMax);
+    private BoundedPool<AppendRequest> _appendRequests = new(busyCores * MessagesPerKindMax);
+    private BoundedPool<AppendResponse> _appendResponses = new(busyCores * MessagesPerKindMax);
+    private BoundedPool<Heartbeat> _heartbeats = new(busyCores * MessagesPerKindMax);
+    private BoundedPool<HeartbeatResponse> _heartbeatResponses = new(busyCores * MessagesPerKindMax);
 
-    public AppendRequest RentAppendRequest(NodeId to, Term term, LogPosition previous, LogIndex commitIndex, in EntrySlice slice)
+    public AppendRequest RentAppendRequest(in MessageHeader header, LogPosition previous, LogIndex commitIndex, in EntrySlice slice)
     {
-        AppendRequest message = _appendRequests.TakeOrNull() ?? new AppendRequest(options);
-        message.ResetHeaderForReuse(to, term);
+        AppendRequest message = _appendRequests.TakeOrNull() ?? new AppendRequest(header);
+        message.ResetHeaderForReuse(header);
         message.SetBody(previous, commitIndex, in slice);
         return message;
     }
 
-    public AppendResponse RentAppendResponse(NodeId to, Term term, LogIndex matchIndex)
+    public AppendResponse RentAppendResponse(in MessageHeader header, LogIndex matchIndex)
     {
-        AppendResponse message = _appendResponses.TakeOrNull() ?? new AppendResponse(options);
-        message.ResetHeaderForReuse(to, term);
+        AppendResponse message = _appendResponses.TakeOrNull() ?? new AppendResponse(header);
+        message.ResetHeaderForReuse(header);
         message.SetBody(matchIndex);
         return message;
     }
 
-    public Heartbeat RentHeartbeat(NodeId to, Term term, LogIndex commitIndex, long round, bool quiesce)
+    public Heartbeat RentHeartbeat(in MessageHeader header, LogIndex commitIndex, long round, bool quiesce)
     {
-        Heartbeat message = _heartbeats.TakeOrNull() ?? new Heartbeat(options);
-        message.ResetHeaderForReuse(to, term);
+        Heartbeat message = _heartbeats.TakeOrNull() ?? new Heartbeat(header);
+        message.ResetHeaderForReuse(header);
         message.SetBody(commitIndex, round, quiesce);
         return message;
     }
 
-    public HeartbeatResponse RentHeartbeatResponse(NodeId to, Term term, long round)
+    public HeartbeatResponse RentHeartbeatResponse(in MessageHeader header, long round)
     {
-        HeartbeatResponse message = _heartbeatResponses.TakeOrNull() ?? new HeartbeatResponse(options);
-        message.ResetHeaderForReuse(to, term);
+        HeartbeatResponse message = _heartbeatResponses.TakeOrNull() ?? new HeartbeatResponse(header);
+        message.ResetHeaderForReuse(header);
         message.SetBody(round);
         return message;
     }

@@ -13,7 +13,7 @@ namespace RaftKv.Raft;
 /// </remarks>
 public sealed class Ready
 {
-    private readonly ReadyOutbox _owner;
+    private ReadyOutbox? _owner;
     private PersistBatch? _persistBatch;
     private bool _hasPersistBatch;
     private ReusableList<Message> _sendNow;
@@ -24,7 +24,9 @@ public sealed class Ready
     private bool _isReturnedToPool;
     private long _readyNumber;
 
-    internal Ready(ReadyOutbox owner) => _owner = owner;
+    internal Ready()
+    {
+    }
 
     /// <summary>The number to pass to <see cref="RaftCore.Persisted"/>. Numbers start at 1 and have no gaps.</summary>
     public long Number => ThisOrThrowIfReturned._readyNumber;
@@ -80,7 +82,7 @@ public sealed class Ready
             _sendNow.MoveFrom(ref _sendAfterPersist);
     }
 
-    internal void MarkInUse() => _isReturnedToPool = false;
+    internal void MarkInUse(ReadyOutbox owner) => (_owner, _isReturnedToPool) = (owner, false);
 
     internal void SetNumber(long number) => _readyNumber = number;
 

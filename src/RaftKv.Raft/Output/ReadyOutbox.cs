@@ -2,14 +2,12 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft;
 
-/// <summary>Collects output directly in the next <see cref="Ready"/>, and pools the instances that the caller returns.</summary>
-internal sealed class ReadyOutbox(MessagePool messagePool)
+/// <summary>Collects output directly in the next <see cref="Ready"/>.</summary>
+internal sealed class ReadyOutbox
 {
-    // The pool size. It exceeds the number in flight while the disk keeps up, and limits the memory of idle groups.
-    private const int PoolSizeMax = 32;
-
-    private BoundedPool<Ready> _readyPool = new(PoolSizeMax);
     private Ready? _nextReady;
+
+    public CorePools Pools { get; set; } = new(busyCores: 1);
 
     public bool IsEmpty => _nextReady is null or { IsEmpty: true };
 
@@ -38,18 +36,14 @@ internal sealed class ReadyOutbox(MessagePool messagePool)
         return ready;
     }
 
-    public void Return(Ready ready)
-    {
-        ready.ReleaseContentsForReuse(messagePool);
-        _readyPool.Add(ready);
-    }
+    public void Return(Ready ready) => Pools.Return(ready);
 
     public void Clear() => _nextReady?.Clear();
 
     private Ready RentReady()
     {
-        Ready ready = _readyPool.TakeOrNull() ?? new Ready(this);
-        ready.MarkInUse();
+        Ready ready = Pools.RentReady();
+        ready.MarkInUse(this);
         return ready;
     }
 }

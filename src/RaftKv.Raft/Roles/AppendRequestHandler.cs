@@ -51,7 +51,7 @@ internal static class AppendRequestHandler
         position.Index <= protocol.CommitIndex || protocol.Log.Contains(position);
 
     private static void Acknowledge(Protocol protocol, AppendRequest request, LogIndex matchIndex) =>
-        protocol.SendAfterPersist(protocol.MessagePool.RentAppendResponse(request.From, protocol.Term, matchIndex));
+        protocol.SendAfterPersist(protocol.MessagePool.RentAppendResponse(protocol.HeaderTo(request.From), matchIndex));
 
     private static void Reject(Protocol protocol, AppendRequest request) =>
         protocol.Send(new AppendRejection

@@ -165,7 +165,7 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
         if (!hasLostEntries)
             Protocol.CommitTo(LogIndex.Min(heartbeat.Commit, Protocol.PossiblyAcknowledgedIndexMax));
         if (heartbeat.Round > 0)
-            Protocol.Send(Protocol.MessagePool.RentHeartbeatResponse(heartbeat.From, Protocol.Term, heartbeat.Round));
+            Protocol.Send(Protocol.MessagePool.RentHeartbeatResponse(Protocol.HeaderTo(heartbeat.From), heartbeat.Round));
         if (heartbeat.Quiesce)
             QuiesceOrRespond(heartbeat);
         return hasLostEntries ? ReceiveStatus.IndexPastEnd : ReceiveStatus.Accepted;
@@ -178,7 +178,7 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
         if (isIdle && heartbeat.Commit == Protocol.Log.LastIndex && Protocol.IsFullyApplied)
             Protocol.Quiescence.Quiesce();
         else
-            Protocol.Send(Protocol.MessagePool.RentHeartbeatResponse(heartbeat.From, Protocol.Term, round: 0));
+            Protocol.Send(Protocol.MessagePool.RentHeartbeatResponse(Protocol.HeaderTo(heartbeat.From), round: 0));
     }
 
     private ReceiveStatus Receive(ReadIndexResponse response)

@@ -36,6 +36,8 @@ internal sealed class LeaderRole : RaftRoleBase
 
     public bool MayServeLeaseReads => _readCoordinator.MayServeLeaseReads;
 
+    public bool HasPendingReads => !_readCoordinator.IsIdle;
+
     public void RevokeLease() => _readCoordinator.RevokeLease();
 
     /// <inheritdoc cref="RaftCore.ReportFasterLinks"/>

@@ -24,6 +24,41 @@ internal sealed class LogReplicator
 
     public WitnessReplicationPolicy WitnessPolicy => new(_protocol, this);
 
+    /// <summary>The last entry that all peers have.</summary>
+    public LogIndex LowestMatchIndex
+    {
+        get
+        {
+            LogIndex lowest = _protocol.Log.LastIndex;
+            foreach (PeerProgress peer in _peers)
+                lowest = LogIndex.Min(lowest, peer.MatchIndex);
+            return lowest;
+        }
+    }
+
+    /// <summary>The last entry that any peer has.</summary>
+    public LogIndex HighestMatchIndex
+    {
+        get
+        {
+            LogIndex highest = LogIndex.Zero;
+            foreach (PeerProgress peer in _peers)
+                highest = LogIndex.Max(highest, peer.MatchIndex);
+            return highest;
+        }
+    }
+
+    /// <inheritdoc cref="RaftCore.DoAllPeersKeepUp"/>
+    public bool DoAllPeersKeepUp(LogIndex index)
+    {
+        foreach (PeerProgress peer in _peers)
+        {
+            if (peer.MatchIndex < index || _protocol.CurrentTick - peer.LastContactTick >= _protocol.Options.ElectionTicks)
+                return false;
+        }
+        return true;
+    }
+
     public PeerProgress? FindPeer(NodeId id)
     {
         foreach (PeerProgress peer in _peers)
@@ -304,8 +339,8 @@ internal sealed class LogReplicator
             peer.OnSent(lastIndex, slice.Bytes);
         LogPosition previousPosition = new(term, previousIndex);
         _protocol.Send(WitnessPolicy.HasCommittedRole(peer)
-            ? _protocol.MessagePool.RentAppendRequest(peer.Id, _protocol.Term, previousPosition, _protocol.CommitIndex, WithoutPayloads(entries))
-            : _protocol.MessagePool.RentAppendRequest(peer.Id, _protocol.Term, previousPosition, _protocol.CommitIndex, in slice));
+            ? _protocol.MessagePool.RentAppendRequest(_protocol.HeaderTo(peer.Id), previousPosition, _protocol.CommitIndex, WithoutPayloads(entries))
+            : _protocol.MessagePool.RentAppendRequest(_protocol.HeaderTo(peer.Id), previousPosition, _protocol.CommitIndex, in slice));
         peer.SentCommitIndex = LogIndex.Max(peer.SentCommitIndex, LogIndex.Min(lastIndex, _protocol.CommitIndex));
     }
 
@@ -313,7 +348,7 @@ internal sealed class LogReplicator
     {
         LogIndex commitIndex = LogIndex.Min(peer.MatchIndex, _protocol.CommitIndex);
         peer.SentCommitIndex = LogIndex.Max(peer.SentCommitIndex, commitIndex);
-        _protocol.Send(_protocol.MessagePool.RentHeartbeat(peer.Id, _protocol.Term, commitIndex, round, quiesce));
+        _protocol.Send(_protocol.MessagePool.RentHeartbeat(_protocol.HeaderTo(peer.Id), commitIndex, round, quiesce));
     }
 
     private ReadOnlyMemory<Entry> LimitToMessageSize(ReadOnlyMemory<Entry> entries)

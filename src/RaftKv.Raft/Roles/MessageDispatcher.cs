@@ -117,7 +117,7 @@ internal sealed class MessageDispatcher(Protocol protocol)
     private ReceiveStatus RespondToStaleTerm(Message message)
     {
         if (message.Kind is MessageKind.AppendRequest or MessageKind.Heartbeat or MessageKind.SnapshotOffer)
-            protocol.Send(protocol.MessagePool.RentHeartbeatResponse(message.From, protocol.Term, round: 0));
+            protocol.Send(protocol.MessagePool.RentHeartbeatResponse(protocol.HeaderTo(message.From), round: 0));
         else if (message is ProposeRequest request)
             protocol.Role.RefuseProposals(request);
         return ReceiveStatus.Stale;

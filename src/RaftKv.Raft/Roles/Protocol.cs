@@ -27,12 +27,11 @@ internal sealed class Protocol
     // Whether there was room for new entries at any time since the last tick.
     private bool _hadWriteCapacitySinceTick = true;
     private int _electionJitterTicks;
+    private bool _sharesMemory;
 
     public Protocol(RaftOptions options, RaftRestore restored, SplittableRandom random)
     {
         Options = options;
-        MessagePool = new MessagePool(options);
-        Outbox = new ReadyOutbox(MessagePool);
         _random = random;
         Log = new RaftLog(restored);
         Configurations = new ConfigurationHistory(restored);
@@ -64,9 +63,9 @@ internal sealed class Protocol
 
     public ApplyFlowController ApplyFlow { get; }
 
-    public MessagePool MessagePool { get; }
+    public MessagePool MessagePool => Outbox.Pools.Messages;
 
-    public ReadyOutbox Outbox { get; }
+    public ReadyOutbox Outbox { get; } = new();
 
     public SnapshotReceiver SnapshotReceiver { get; }
 
@@ -191,6 +190,14 @@ internal sealed class Protocol
 
     public bool IsWritingToDisk => Log.IsWriting || _hardState.IsWriting;
 
+    /// <inheritdoc cref="RaftCore.IsWaitingForWrite"/>
+    public bool IsWaitingForWrite => CommitIndex > Log.DurableIndex || _hardState.IsWriting
+        || (Role is LeaderRole leader
+            && (Configuration.Voters.Length == 1 || !Configuration.Witnesses.IsEmpty || leader.Replicator.HighestMatchIndex > CommitIndex));
+
+    /// <inheritdoc cref="RaftCore.ShareMemory"/>
+    public void ShareMemory(CorePools pools) => (Outbox.Pools, _sharesMemory) = (pools, true);
+
     public void OnLeaderContact()
     {
         (_lastLeaderContactTick, _abstainsUntilTick) = (CurrentTick, 0);
@@ -260,7 +267,7 @@ internal sealed class Protocol
 
     public void Append(Entry entry)
     {
-        Log.Append(entry);
+        Log.Append(entry, Outbox.Pools.Chunks);
         if (entry.Kind != EntryKind.Configuration)
             return;
         bool isDecoded = ConfigurationCodec.TryDecode(entry.Payload.Span, out Configuration configuration);
@@ -476,6 +483,9 @@ internal sealed class Protocol
     // to be committed or applied have a higher limit, because they would soon have to be read back.
     private void EvictEntriesFromMemory()
     {
+        // A host's many windows would outlive the garbage collector's young generation, and add nothing while all followers keep up.
+        if (_sharesMemory && Log.BytesInMemory > 0)
+            Log.EvictDurableEntries(0, LogIndex.Min(ApplyFlow.LastIndexSentToApply, (Role as LeaderRole)?.Replicator.LowestMatchIndex ?? CommitIndex));
         Log.EvictDurableEntries(Limits.WindowBytes, ApplyFlow.LastIndexSentToApply);
         Log.EvictDurableEntries(Limits.WindowBytes + Limits.ApplyBytes, Log.DurableIndex);
     }

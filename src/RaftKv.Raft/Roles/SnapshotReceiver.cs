@@ -62,7 +62,7 @@ internal sealed class SnapshotReceiver(Protocol protocol)
     private bool IsThisDisk(long incarnation) => incarnation != 0 && incarnation == protocol.Options.Incarnation;
 
     private void Acknowledge(NodeId leader, LogIndex matchIndex) =>
-        protocol.Outbox.SendAfterPersist(protocol.MessagePool.RentAppendResponse(leader, protocol.Term, matchIndex));
+        protocol.Outbox.SendAfterPersist(protocol.MessagePool.RentAppendResponse(protocol.HeaderTo(leader), matchIndex));
 
     private void SendReport(bool failed) => protocol.Send(new SnapshotReport
     {

@@ -68,7 +68,7 @@ public sealed class EntryMemoryTests
     {
         RaftLog log = new(new RaftRestore { Configuration = Configuration.Of(1) });
         for (int index = 1; index <= entries; index++)
-            log.Append(new Entry(At(index), EntryKind.Command, default));
+            log.Append(new Entry(At(index), EntryKind.Command, default), new EntryChunkPool(1));
         return log;
     }
 }

@@ -80,7 +80,8 @@ public sealed class LogInvariantCheckerTests
     }
 
     private static void Append(RaftLog log, long term) =>
-        log.Append(new Entry(new LogPosition(new Term(term), log.LastIndex.Next), EntryKind.Command, new byte[] { (byte)term }));
+        log.Append(
+            new Entry(new LogPosition(new Term(term), log.LastIndex.Next), EntryKind.Command, new byte[] { (byte)term }), new EntryChunkPool(1));
 
     private static RaftCore NewLeader(bool audit)
     {

@@ -84,7 +84,7 @@ public sealed class RaftLogTests
         RaftLog log = NewLog();
         log.SetInMemoryTargetBytes(4096);
         for (int i = 1; i <= 100; i++)
-            log.Append(new Entry(new LogPosition(new Term(1), new LogIndex(i)), EntryKind.Command, new byte[10_000]));
+            log.Append(new Entry(new LogPosition(new Term(1), new LogIndex(i)), EntryKind.Command, new byte[10_000]), new EntryChunkPool(1));
         TakeUnwritten(log, 1);
         log.OnPersisted(1);
         log.EvictDurableEntries(100_000, log.LastIndex);
@@ -115,6 +115,6 @@ public sealed class RaftLogTests
     private static void Append(RaftLog log, long term, int count)
     {
         for (int i = 0; i < count; i++)
-            log.Append(new Entry(new LogPosition(new Term(term), log.LastIndex.Next), EntryKind.Command, new byte[8]));
+            log.Append(new Entry(new LogPosition(new Term(term), log.LastIndex.Next), EntryKind.Command, new byte[8]), new EntryChunkPool(1));
     }
 }

@@ -23,6 +23,10 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
 
     private ClusterHealth? _health;
     private long _nextAssessmentTick;
+    private LogIndex _commitAtLastCheck;
+
+    // Until when the last assessment of a healthy group holds, if the configuration stays and all peers keep up.
+    private (long UntilTick, Configuration? Configuration) _healthyAssessment;
 
     public Term Term { get; } = context.Core.Term;
 
@@ -34,6 +38,7 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     {
         _failureDetector.RecordReport(member, report);
         _sentReports.Remove(member);
+        _healthyAssessment = default;
         if (report.IsShuttingDown)
             context.Core.Wake();
     }
@@ -45,15 +50,30 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
         if (_settings is null && _health is not null && context.State.CurrentTick < _nextAssessmentTick)
             return;
         _nextAssessmentTick = context.State.CurrentTick + _options.ElectionTicks / 2;
+        if (IsStillHealthy())
+            return;
         _failureDetector.RecordReport(_options.Self, localReport);
         RaftStatus status = context.Core.Status;
         MemberHealth[] members = _failureDetector.AssessMembers(status, context.State.CurrentTick);
         bool isConfigStable = status.Commit >= status.ConfigurationIndex && !status.Configuration.IsJoint;
         UpdateHealth(members, status);
         SendReports(members, status.Configuration, isConfigStable);
+        if (_options.SharesHost && _settings is null && _health is { IsDegraded: false })
+            _healthyAssessment = (context.State.CurrentTick + (ResendAfterElectionTimeouts * _options.ElectionTicks), status.Configuration);
         if (_settings is not null && isConfigStable && leadershipTransfer.CurrentAttemptTarget == NodeId.None
             && AutopilotMembershipPolicy.Decide(members, _settings) is { } decision)
             ExecuteDecision(decision, status.Configuration);
+    }
+
+    private bool IsStillHealthy()
+    {
+        RaftCore core = context.Core;
+        bool isStillHealthy = context.State.CurrentTick < _healthyAssessment.UntilTick
+            && ReferenceEquals(_healthyAssessment.Configuration, core.Protocol.Configuration) && core.DoAllPeersKeepUp(_commitAtLastCheck);
+        _commitAtLastCheck = core.Commit;
+        if (!isStillHealthy)
+            _healthyAssessment = default;
+        return isStillHealthy;
     }
 
     private void UpdateHealth(MemberHealth[] members, RaftStatus status)

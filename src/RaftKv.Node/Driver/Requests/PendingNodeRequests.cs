@@ -20,7 +20,10 @@ internal sealed class PendingNodeRequests(DriverContext context)
 
     public LeadershipTransferManager LeadershipTransfers { get; } = new(context.Options);
 
-    public int Count => Proposals.Count + Reads.Count + LeadershipTransfers.PendingCount;
+    /// <summary>False if no request has been pending since the last tick. Most members of a host's many groups then need not load the lists.</summary>
+    public bool IsInUse { get; private set; }
+
+    public int Count => IsInUse ? Proposals.Count + Reads.Count + LeadershipTransfers.PendingCount : 0;
 
     /// <summary>
     /// Whether the current pump must submit requests to the core again, because a leader that they wait for became available during dispatch.
@@ -29,6 +32,7 @@ internal sealed class PendingNodeRequests(DriverContext context)
 
     public void Add(RequestInput request)
     {
+        IsInUse = true;
         switch (request)
         {
             case ProposalInput proposal:
@@ -50,12 +54,13 @@ internal sealed class PendingNodeRequests(DriverContext context)
     {
         MustResubmitToCore = false;
         FailAllIfWitness(serving);
-        if (!serving.HoldsAcceptedRequests)
+        if (IsInUse && !serving.HoldsAcceptedRequests)
         {
             Proposals.SubmitUnsent(_core);
             Reads.SubmitUnsent(_core);
         }
-        CatchUpTracker.UpdateIsCaughtUp();
+        if (!_state.IsSteady)
+            CatchUpTracker.UpdateIsCaughtUp();
     }
 
     /// <summary>Marks the requests that wait for a leader for a retry, because one may be known now.</summary>
@@ -83,6 +88,18 @@ internal sealed class PendingNodeRequests(DriverContext context)
         Proposals.OnSnapshotInstalled(_state.Leader);
         if (!serving.HoldsAcceptedRequests)
             Reads.OnApplied(_state.AppliedIndex);
+    }
+
+    /// <summary>Retries the requests that wait for a leader, and fails those that have timed out.</summary>
+    public void Tick()
+    {
+        CatchUpTracker.Tick();
+        _state.IsSteady &= CatchUpTracker.IsCaughtUp;
+        if (!IsInUse && _state.IsSteady)
+            return;
+        ScheduleRetry();
+        FailExpired();
+        IsInUse = Count > 0;
     }
 
     /// <summary>Fails the proposals and reads that have timed out.</summary>

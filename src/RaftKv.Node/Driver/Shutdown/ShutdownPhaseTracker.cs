@@ -56,9 +56,8 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
         }
 
         // Learners are connected only to voters.
-        Configuration configuration = membership.Configuration;
         byte[] encodedAnnouncement = EncodeAnnouncement(LocalPhase);
-        foreach (NodeId member in Peers.Where(member => configuration.IsVoter(member) || configuration.IsVoter(_options.Self)))
+        foreach (NodeId member in Peers.Where(member => membership.Configuration.IsVoter(member) || membership.Configuration.IsVoter(_options.Self)))
             Send(member, encodedAnnouncement);
     }
 

@@ -33,7 +33,7 @@ internal sealed class LogTailStartEstimator(LogIndex startIndex, long tailBytes)
             _totalBytesAtLastSample = _totalBytes;
             _samples.Enqueue((entry.Index, _totalBytes));
         }
-        while (_samples.TryPeek(out (LogIndex Index, long Total) sample) && _totalBytes - sample.Total > tailBytes)
+        while (_totalBytes > tailBytes && _samples.TryPeek(out (LogIndex Index, long Total) sample) && _totalBytes - sample.Total > tailBytes)
             _startIndex = _samples.Dequeue().Index;
     }
 

@@ -18,28 +18,20 @@ internal sealed class GroupDriverRunner(
 {
     private const long MissedTicksMax = 20_000;
 
-    // A quiesced group gets its ticks in batches. They cause no work there, and visiting thousands of groups on every tick would cost more than
-    // everything else that they do.
-    private const int QuiescedTickBatchMax = 16;
-
     private readonly StartupReplayTracker _startupReplayTracker = new();
     private readonly TaskCompletionSource _stopCompletion = new();
     private readonly TaskCompletionSource _handOverCompletion = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private NodeDriver _driver = createDriver();
     private ApplicationDrainStartedInput? _drainRequest;
 
-    // Whether the last pump found the group quiesced, and no input has been handled since.
-    private bool _isQuiesced;
-    private int _deferredTicks;
-
     // Whether the last pump found the member ready and without work, and only messages have been handled since.
     private bool _isIdle;
-    private bool _isFollower;
-    private bool _hadMessagesSinceTick;
     private bool _isRecovered;
 
     /// <summary>The current driver. Only the loop may use it.</summary>
     public NodeDriver Driver => _driver;
+
+    public InputDeferrer Deferrer { get; } = new();
 
     /// <summary>Where <see cref="GroupInputSorter"/> last kept this group.</summary>
     public int SorterIndex { get; set; }
@@ -64,30 +56,19 @@ internal sealed class GroupDriverRunner(
     /// <inheritdoc cref="StartupReplayTracker.Completion"/>
     public Task WhenRecovered => _startupReplayTracker.Completion;
 
-    /// <summary>Puts off a tick until the next input, if the tick can cause no urgent work. That saves loading the driver for it.</summary>
-    /// <param name="hasManyGroups">
-    /// Whether an idle follower's tick may wait for the next heartbeat. If none arrives, the next tick delivers both, so no timeout is late.
-    /// </param>
-    public bool TryDeferTick(bool hasManyGroups)
-    {
-        bool awaitsHeartbeat = hasManyGroups && _isIdle && _hadMessagesSinceTick && _isFollower;
-        if (_isQuiesced ? _deferredTicks == QuiescedTickBatchMax : !awaitsHeartbeat)
-            return false;
-        _hadMessagesSinceTick = false;
-        _deferredTicks++;
-        return true;
-    }
-
-    /// <summary>Handles an input. The caller must call <see cref="Pump"/> afterwards.</summary>
+    /// <summary>Handles an input, after those that were deferred. The caller must call <see cref="Pump"/> afterwards.</summary>
     public void Handle(NodeInput input)
     {
-        _isQuiesced = false;
-        _isIdle &= input is MessagesInput && _deferredTicks == 0;
-        _hadMessagesSinceTick = input is MessagesInput || (_hadMessagesSinceTick && input is not TickInput);
         _drainRequest ??= input as ApplicationDrainStartedInput;
-        if (_deferredTicks > 0)
-            Dispatch(TickInput.Instance, count: _deferredTicks);
-        _deferredTicks = 0;
+        try
+        {
+            foreach (NodeInput deferredInput in Deferrer.Inputs)
+                Dispatch(deferredInput);
+        }
+        finally
+        {
+            Deferrer.OnHandled(input);
+        }
         Dispatch(input);
     }
 
@@ -101,9 +82,10 @@ internal sealed class GroupDriverRunner(
             // An idle leader gets a heartbeat response from each peer for every tick, and such a response usually causes no work.
             if (_isIdle && _driver is { StopReason: null, HasOutput: false } && _driver.Applied == _driver.Commit)
             {
-                _isQuiesced = _driver.IsAtRest;
+                UpdateDeferrer();
                 return null;
             }
+            bool wasSteady = _driver.IsSteady;
             PumpDriver();
             memory.ReportUsage(_driver);
             _isRecovered = _isRecovered || _startupReplayTracker.Update(_driver);
@@ -111,7 +93,8 @@ internal sealed class GroupDriverRunner(
                 inlineWork = beginApply(true);
             else if (_driver.Applied < _driver.Commit)
                 inlineWork = beginApply(_driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
-            PublishChanges();
+            PublishChanges(hasStayedSteady: wasSteady && _driver.IsSteady);
+            UpdateDeferrer();
         }
         catch (Exception e)
         {
@@ -132,7 +115,7 @@ internal sealed class GroupDriverRunner(
                 leaseClock?.Restart();
             memory.ApplyLimits(_driver);
             _driver.Pump();
-            if (_driver.IsMended)
+            if (!_driver.IsSteady && _driver.IsMended)
                 RestartAfterRepair();
         }
         catch (Exception e)
@@ -141,36 +124,38 @@ internal sealed class GroupDriverRunner(
         }
     }
 
-    private void PublishChanges()
+    // With lease reads, the time of each input matters.
+    private void UpdateDeferrer()
     {
-        _isQuiesced = leaseClock is null && _driver.IsAtRest;
-        status.PublishIfChanged(_driver, _isQuiesced);
-        _isIdle = leaseClock is null && _driver.Applied == _driver.Commit && status.IsReady && _driver.HasNoPendingWork;
-        _isFollower = _driver.Role == Role.Follower;
+        if (leaseClock is null)
+            Deferrer.OnPumped(_driver, _isIdle, memory.SharesHost, memory.HoldsLittle);
+    }
 
-        if (_driver.HasHandedOverRoles)
+    private void PublishChanges(bool hasStayedSteady)
+    {
+        status.PublishIfChanged(_driver, isQuiesced: leaseClock is null && _driver.IsAtRest, hasStayedSteady);
+        _isIdle = leaseClock is null && _driver.Applied == _driver.Commit && (_driver.IsSteady || status.IsReady) && _driver.HasNoPendingWork;
+        if (!_driver.IsSteady && _driver.HasHandedOverRoles)
             _handOverCompletion.TrySetResult();
         if (_driver.StopReason is not null)
             _stopCompletion.TrySetResult();
     }
 
-    private void Dispatch(NodeInput input, int count = 1)
+    private void Dispatch(NodeInput input)
     {
-        status.OnInput(_driver, input, count);
+        _isIdle &= input is MessagesInput;
+        status.OnInput(_driver, input);
         bool hasReachedDriver = false;
         try
         {
             memory.ApplyLimits(_driver);
-            for (int i = 0; i < count; i++)
-            {
-                testHooks?.BeforeDriverHandlesInput(input);
-                bool usesLeaseClock = leaseClock is not null && _driver.Role == Role.Leader;
-                if (usesLeaseClock)
-                    HandleElapsedTicks(leaseClock!);
-                hasReachedDriver = true;
-                if (!usesLeaseClock || input is not TickInput)
-                    _driver.Handle(input);
-            }
+            testHooks?.BeforeDriverHandlesInput(input);
+            bool usesLeaseClock = leaseClock is not null && _driver.Role == Role.Leader;
+            if (usesLeaseClock)
+                HandleElapsedTicks(leaseClock!);
+            hasReachedDriver = true;
+            if (!usesLeaseClock || input is not TickInput)
+                _driver.Handle(input);
         }
         catch (Exception e)
         {

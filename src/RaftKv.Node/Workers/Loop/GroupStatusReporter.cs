@@ -16,48 +16,48 @@ internal sealed class GroupStatusReporter(NodeStatusPublisher publisher, Func<in
     private int _ticksSincePublished;
     private bool _mustPublish;
 
-    // Whether any input other than a tick has arrived since the status was last published.
+    // Whether an input since the last publication may have changed more than the progress.
     private bool _hadInputSincePublished;
+
+    // Copies, which save loading the published status at every tick.
+    private Progress _publishedProgress;
+    private bool _isPublishedAsQuiesced;
 
     /// <summary>Whether the last published status calls the member ready.</summary>
     public bool IsReady => publisher.Status.NotReadyReason is null;
 
     public void OnDriverReplaced() => _mustPublish = true;
 
-    /// <summary>Called before the driver handles an input a number of times.</summary>
-    public void OnInput(NodeDriver driver, NodeInput input, int count)
+    /// <summary>Called before the driver handles an input.</summary>
+    public void OnInput(NodeDriver driver, NodeInput input)
     {
         if (input is not TickInput)
         {
-            _hadInputSincePublished = true;
+            _hadInputSincePublished |= input is not MessagesInput || !driver.IsSteady;
             return;
         }
-        RaftNodeStatus lastStatus = publisher.Status;
-        _ticksSincePublished += count;
-        _mustPublish |= (_ticksSincePublished >= RefreshTicks && MayHaveChanged(driver, lastStatus)) || HasProgressChanged(driver, lastStatus);
+        _ticksSincePublished++;
+        _mustPublish |= (_ticksSincePublished >= RefreshTicks && MayHaveChanged(driver)) || ReadProgress(driver) != _publishedProgress;
     }
 
-    public void PublishIfChanged(NodeDriver driver, bool isQuiesced)
+    public void PublishIfChanged(NodeDriver driver, bool isQuiesced, bool hasStayedSteady)
     {
-        RaftNodeStatus lastStatus = publisher.Status;
-        if (_mustPublish || publisher.IsStatusOutdated || (isQuiesced && !lastStatus.Raft.IsQuiesced) || driver.StopReason is not null
-            || lastStatus.Raft.Role != driver.Role || lastStatus.Raft.Leader != driver.Leader || HasHealthChanged(driver, lastStatus))
-        {
+        if (_mustPublish || (isQuiesced && !_isPublishedAsQuiesced) || (!hasStayedSteady && HasStateChanged(driver, publisher.Status)))
             Publish(driver);
-        }
     }
 
     public void Publish(NodeDriver driver)
     {
         (_mustPublish, _hadInputSincePublished, _ticksSincePublished) = (false, false, 0);
         RaftStatus status = driver.Status;
+        (_publishedProgress, _isPublishedAsQuiesced) = (ReadProgress(driver), status.IsQuiesced);
         publisher.Publish(new RaftNodeStatus
         {
             NodeId = status.Self,
             Raft = status,
             Applied = driver.Applied,
             ActiveFormat = driver.ActiveFormat,
-            PendingProposals = driver.PendingProposals + countWaitingProposals(),
+            PendingProposals = _publishedProgress.PendingProposals,
             PendingReads = driver.PendingReads,
             IsRepairing = driver.IsRepairing,
             IsRebuilding = driver.IsRebuilding,
@@ -73,16 +73,20 @@ internal sealed class GroupStatusReporter(NodeStatusPublisher publisher, Func<in
     /// <summary>Publishes the last status as stopped, for a driver that may be too broken to describe itself.</summary>
     public void PublishAsStopped(RaftKvException reason) => publisher.Publish(publisher.Status.AsStopped(reason));
 
-    private static bool HasHealthChanged(NodeDriver driver, RaftNodeStatus lastStatus) =>
-        lastStatus.IsRebuilding != driver.IsRebuilding || lastStatus.IsStateDisputed != driver.IsStateDisputed
+    private bool HasStateChanged(NodeDriver driver, RaftNodeStatus lastStatus) =>
+        publisher.IsStatusOutdated || driver.StopReason is not null || lastStatus.Raft.Role != driver.Role || lastStatus.Raft.Leader != driver.Leader
+        || lastStatus.IsRebuilding != driver.IsRebuilding || lastStatus.IsStateDisputed != driver.IsStateDisputed
         || lastStatus.IsPartiallyRestored != driver.IsPartiallyRestored
         || lastStatus.NotReadyReason != driver.NotReadyReason || lastStatus.Health != driver.Health;
 
     // On a leader, time alone changes which peers count as active, until the group quiesces.
-    private bool MayHaveChanged(NodeDriver driver, RaftNodeStatus lastStatus) =>
-        _hadInputSincePublished || (driver.Role == Role.Leader && !lastStatus.Raft.IsQuiesced);
+    private bool MayHaveChanged(NodeDriver driver) => _hadInputSincePublished || (driver.Role == Role.Leader && !_isPublishedAsQuiesced);
 
-    private bool HasProgressChanged(NodeDriver driver, RaftNodeStatus lastStatus) =>
-        lastStatus.Raft.Term != driver.Term || lastStatus.Raft.Commit != driver.Commit || lastStatus.Applied != driver.Applied
-        || lastStatus.PendingProposals != driver.PendingProposals + countWaitingProposals() || lastStatus.PendingReads != driver.PendingReads;
+    // Proposals wait for admission only behind others that are pending.
+    private Progress ReadProgress(NodeDriver driver) => new(
+        driver.Term, driver.LogEnd, driver.Commit, driver.Applied, driver.PendingProposals == 0 ? 0 : driver.PendingProposals + countWaitingProposals(),
+        driver.PendingReads);
+
+    private readonly record struct Progress(
+        Term Term, (LogIndex Last, LogIndex Durable) LogEnd, LogIndex Commit, LogIndex Applied, int PendingProposals, int PendingReads);
 }

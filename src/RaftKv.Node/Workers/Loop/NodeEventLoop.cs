@@ -37,6 +37,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
 
     private readonly Lock _lock = new();
     private readonly Executor _thread;
+    private readonly Executor _applyThreads;
     private readonly Scheduler _scheduler;
     private readonly ConcurrentDictionary<GroupId, GroupDriverRunner> _groups = new();
     private readonly GroupInputSorter _sorter = new();
@@ -63,8 +64,14 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     private bool _isRunning = true;
 
     /// <summary>Creates a loop. Nothing runs before <see cref="Start"/>.</summary>
-    public NodeEventLoop(Executor thread, Scheduler scheduler, MemoryQuota receiveQuota, EntryMemoryLimiter entryMemoryLimiter) =>
-        (_thread, _scheduler, _receiveQuota, _entryMemoryLimiter) = (thread, scheduler, receiveQuota, entryMemoryLimiter);
+    public NodeEventLoop(Executor thread, Executor applyThreads, Scheduler scheduler, MemoryBudget memory)
+    {
+        (_thread, _applyThreads, _scheduler) = (thread, applyThreads, scheduler);
+        (_receiveQuota, _entryMemoryLimiter) = (memory.ReceivedMessageQuota, memory.EntryLimiter);
+    }
+
+    /// <summary>The pools that the cores of several groups share. Only the loop uses them.</summary>
+    public CorePools CorePools { get; } = new(busyCores: 64);
 
     /// <summary>How many inputs wait.</summary>
     public int QueueLength
@@ -103,7 +110,14 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     }
 
     /// <summary>Posts an input from a worker or a connection.</summary>
-    public void Post(GroupDriverRunner group, NodeInput input) => Post(new LoopInput(group, input));
+    public void Post(GroupDriverRunner group, NodeInput input)
+    {
+        // An apply thread with more groups to serve lets their results form a batch.
+        if (input is not AppliedInput || _applyThreads.QueueLength == 0)
+            Post(new LoopInput(group, input));
+        else if (EnqueueAndTryClaimLoop(new LoopInput(group, input)))
+            _thread.Enqueue(this);
+    }
 
     /// <summary>Posts an input from a connection. It is dropped if the group does not run here.</summary>
     public void Post(GroupId id, NodeInput input)
@@ -278,6 +292,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
             _spareInputList.Clear();
         },
         () => FaultRunningGroups(error),
+        _applyThreads.WakeThreads,
         () => inlineWork?.Schedule(),
         () => ScheduleAndClear(ref _inlineWork));
 
@@ -341,7 +356,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     {
         if (input.Group is { } group)
         {
-            Sort(group, input.Input, hasManyGroups: false);
+            Sort(group, input.Input);
         }
         else if (input.Input is MessagesInput delivery)
         {
@@ -349,15 +364,14 @@ internal sealed class NodeEventLoop : IPoolWorkItem
         }
         else
         {
-            bool hasManyGroups = _groups.Count > 1;
             foreach ((_, GroupDriverRunner runner) in _groups)
-                Sort(runner, input.Input, hasManyGroups);
+                Sort(runner, input.Input);
         }
     }
 
-    private void Sort(GroupDriverRunner group, NodeInput input, bool hasManyGroups)
+    private void Sort(GroupDriverRunner group, NodeInput input)
     {
-        if (input is not TickInput || _sorter.HasInputs(group) || !group.TryDeferTick(hasManyGroups))
+        if (_sorter.HasInputs(group) || !group.Deferrer.TryDefer(input))
             _sorter.Add(group, input);
     }
 
@@ -370,8 +384,13 @@ internal sealed class NodeEventLoop : IPoolWorkItem
             (int start, GroupId id) = (end, messages[end].Group);
             while (end < messages.Count && messages[end].Group == id)
                 end++;
-            if (_groups.TryGetValue(id, out GroupDriverRunner? group))
+            if (!_groups.TryGetValue(id, out GroupDriverRunner? group))
+                continue;
+            if (end > start + 1 || delivery.AreUrgentCopies || _sorter.HasInputs(group)
+                || !group.Deferrer.TryDefer(messages[start], out Message? response))
                 _sorter.Add(group, delivery, start, end - start);
+            else if (response is not null)
+                _transport.Send(response);
         }
     }
 
@@ -384,6 +403,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
             group.IsInMemoryWaitQueue = false;
             Pump(group);
         }
+        _applyThreads.WakeThreads();
         FlushTransport();
         _logWriteWorker.StartQueuedWrites();
     }

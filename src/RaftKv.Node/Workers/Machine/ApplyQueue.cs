@@ -173,7 +173,7 @@ internal sealed class ApplyQueue : IApplySink
     /// <summary>Runs an action between two batches.</summary>
     public void RunBetweenBatches(Action work) => EnqueueJob(new ApplyJob(default, work));
 
-    /// <summary>Begins to apply what was committed, unless it can wait. The loop calls it after each round.</summary>
+    /// <summary>Schedules what was committed, unless it can wait. The loop calls it in each round, and then wakes the apply threads.</summary>
     /// <param name="isNeededNow">Whether the member itself needs the entries applied.</param>
     /// <param name="hasDiskSpace">Whether the disk has space. Without it, even a quick command may block for a long time.</param>
     /// <returns>The work, not yet begun, if it is a single quick command.</returns>
@@ -185,7 +185,7 @@ internal sealed class ApplyQueue : IApplySink
             return null;
         if (canApplyInline)
             return _jobs;
-        _jobs.Schedule();
+        _jobs.ScheduleWithoutWaking();
         return null;
     }
 

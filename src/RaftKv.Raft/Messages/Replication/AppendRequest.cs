@@ -20,8 +20,8 @@ internal sealed class AppendRequest : Message
     }
 
     [SetsRequiredMembers]
-    internal AppendRequest(RaftOptions senderOptions)
-        : base(MessageKind.AppendRequest, senderOptions)
+    internal AppendRequest(in MessageHeader header)
+        : base(MessageKind.AppendRequest, header)
     {
     }
 

@@ -14,8 +14,8 @@ internal sealed class AppendResponse : Message
     }
 
     [SetsRequiredMembers]
-    internal AppendResponse(RaftOptions senderOptions)
-        : base(MessageKind.AppendResponse, senderOptions)
+    internal AppendResponse(in MessageHeader header)
+        : base(MessageKind.AppendResponse, header)
     {
     }
 

@@ -16,8 +16,8 @@ internal sealed class Heartbeat : Message
     }
 
     [SetsRequiredMembers]
-    internal Heartbeat(RaftOptions senderOptions)
-        : base(MessageKind.Heartbeat, senderOptions)
+    internal Heartbeat(in MessageHeader header)
+        : base(MessageKind.Heartbeat, header)
     {
     }
 

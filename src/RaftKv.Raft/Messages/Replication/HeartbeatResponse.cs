@@ -14,8 +14,8 @@ internal sealed class HeartbeatResponse : Message
     }
 
     [SetsRequiredMembers]
-    internal HeartbeatResponse(RaftOptions senderOptions)
-        : base(MessageKind.HeartbeatResponse, senderOptions)
+    internal HeartbeatResponse(in MessageHeader header)
+        : base(MessageKind.HeartbeatResponse, header)
     {
     }
 

@@ -50,7 +50,7 @@ internal sealed class LogRecoveryReader : IDisposable
     /// <summary>The sequence number of the oldest segment that the log still needs.</summary>
     public long OldestNeededSegment { get; private set; }
 
-    public SortedDictionary<long, WalGroupIndex> Groups => _replayer.Groups;
+    public SortedList<long, WalGroupIndex> Groups => _replayer.Groups;
 
     public List<WalDamage> Damage => _replayer.DamageCollector.ToList();
 

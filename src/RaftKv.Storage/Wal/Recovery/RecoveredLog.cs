@@ -8,7 +8,7 @@ internal sealed class RecoveredLog
     /// <summary>The segments that the log still needs, in order. New records are appended to the last one.</summary>
     public required List<WalSegment> Segments { get; init; }
 
-    public required SortedDictionary<long, WalGroupIndex> Groups { get; init; }
+    public required SortedList<long, WalGroupIndex> Groups { get; init; }
 
     public required SegmentFileManager FileManager { get; init; }
 

@@ -18,7 +18,7 @@ internal sealed class WalReplayer
     /// <summary>The oldest segment needed. Reading starts there, even if that segment is missing.</summary>
     public long OldestNeededSegment { get; set; }
 
-    public SortedDictionary<long, WalGroupIndex> Groups { get; } = [];
+    public SortedList<long, WalGroupIndex> Groups { get; } = [];
 
     public WalDamageCollector DamageCollector { get; } = new();
 

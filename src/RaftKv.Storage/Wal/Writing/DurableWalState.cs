@@ -14,7 +14,7 @@ internal sealed class DurableWalState(RecoveredLog recovered)
 
     public object Gate { get; } = new();
 
-    public SortedDictionary<long, WalGroupIndex> Groups { get; } = recovered.Groups;
+    public SortedList<long, WalGroupIndex> Groups { get; } = recovered.Groups;
 
     /// <summary>The segments in order; the last one is written to.</summary>
     public List<WalSegment> Segments { get; } = recovered.Segments;

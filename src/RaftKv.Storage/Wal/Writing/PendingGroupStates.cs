@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 namespace RaftKv.Storage.Wal;
 
 /// <summary>The groups' state as it will be once the current write is durable.</summary>
-internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> groups)
+internal sealed class PendingGroupStates(SortedList<long, WalGroupIndex> groups)
 {
     private readonly Dictionary<long, PendingGroupState> _statesByGroup = [];
 
