@@ -44,6 +44,9 @@ internal sealed class FormerWitnessCoordinator(
     public Finding Observe(Message message)
     {
         Finding finding = Trial is null && context.DataGap!.WasWitness && MayBeginTrial && AddsAsLearner(message) ? BeginTrial() : default;
+        // The core may have the removal, and will not get the addition during the trial.
+        if (finding.Kind == FindingKind.TrialBegun)
+            membership.OnAddedAgain();
         if (Trial is not null && message is PreVoteRequest or VoteRequest)
             EndFailedTrial();
         Trial?.ObserveRaftMessage(message);

@@ -2,7 +2,8 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>What a driver needs from its directory and its host to detect a split brain. Setters are durable.</summary>
+/// <summary>What a driver needs from its directory and its host to detect a split brain.</summary>
+/// <remarks>No call waits. A record is durable before the group's next write to the log.</remarks>
 internal interface ISplitBrainRecords
 {
     GroupOrigin Origin { get; set; }
@@ -32,14 +33,14 @@ internal interface ISplitBrainRecords
 
     void SetAbsent(NodeId peer, bool isAbsent);
 
-    /// <summary>Makes the next driver repair the log without relying on its list.</summary>
+    /// <summary>Makes the next driver repair the log without relying on its list. <see cref="Inputs.ListOutdatedInput"/> follows.</summary>
     void MarkListOutdated();
 
     void ReportSecondLeader(NodeId member);
 
-    /// <summary>Prevents further starts, and returns the error to stop with.</summary>
-    RaftKvException RefuseAsSecondLeader();
+    /// <summary>Prevents further starts. The <see cref="Inputs.FaultInput"/> that stops the member follows.</summary>
+    void RefuseAsSecondLeader();
 
-    /// <summary>Records the refusal, and returns the error to stop with.</summary>
-    RaftKvException RefuseForOrigin(NodeId leader, GroupOrigin leaderOrigin);
+    /// <summary>Records the refusal. The <see cref="Inputs.FaultInput"/> that stops the member follows.</summary>
+    void RefuseForOrigin(NodeId leader, GroupOrigin leaderOrigin);
 }

@@ -73,7 +73,7 @@ internal sealed class NodeDriver
         _shutdown = new ClusterShutdownCoordinator(_context, _membership, _requests);
         _formerWitness = new FormerWitnessCoordinator(_context, _membership, _requests.CatchUpTracker, _autopilot);
         _splitBrain = options.SplitBrain is { } records ? new SplitBrainCoordinator(_context, _membership, records) : null;
-        _executor = new ServingExecutor(_context, _requests, _membership, _snapshots, _divergence, _splitBrain, _formerWitness);
+        _executor = new ServingExecutor(_context, _requests, _membership, _snapshots, _divergence, _formerWitness);
         _monitor = new ServingMonitor(_context, _executor, _splitBrain, _divergence, _snapshots, _formerWitness);
         _stopCoordinator = new MemberStopCoordinator(_context, _executor, _requests, _membership, _autopilot, _shutdown);
         _readiness = new ReadinessTracker(_context, _monitor, _executor, _membership, _requests.CatchUpTracker, _autopilot);
@@ -230,7 +230,7 @@ internal sealed class NodeDriver
         if (TryRefuse(input, serving) || serving.NextAction == DriverAction.None || TryHandleLifecycleInput(input))
             return;
         if (_splitBrain is not null && _splitBrain.Intercept(input, out Finding finding))
-            _executor.ActOn(finding);
+            HandleIntercepted(input, finding);
         else if (_executor.ActiveRepair is not { } repair)
             HandleWhileRunning(input, serving);
         else if (input is not StateFetchedInput fetched || !_executor.StopIfFormatUnsupported(fetched.Description.Configuration))
@@ -332,6 +332,16 @@ internal sealed class NodeDriver
             default:
                 return false;
         }
+    }
+
+    private void HandleIntercepted(NodeInput input, Finding finding)
+    {
+        _executor.ActOn(finding);
+        // On a full disk, the record may take for ever.
+        if (input is not TickInput || !_splitBrain!.AwaitsRecord)
+            return;
+        _state.CurrentTick++;
+        _requests.FailExpired();
     }
 
     private bool TryEndWaitForPeers()
@@ -457,11 +467,8 @@ internal sealed class NodeDriver
 
     private bool PassesGuards(Message message)
     {
-        if (_splitBrain is not null && !_splitBrain.MayReceive(message, out Finding finding))
-        {
-            _executor.ActOn(finding);
+        if (_splitBrain?.MayReceive(message) == false)
             return false;
-        }
         if (!_context.HasDataGap)
             return true;
         _executor.ActOn(_formerWitness.Observe(message));
@@ -550,7 +557,7 @@ internal sealed class NodeDriver
     private void HandleRepairMessage(NodeId from, RepairNotice repairMessage)
     {
         _membership.OnMessageFrom(from);
-        if (repairMessage is RepairAsk refused && (_formerWitness.LacksExpectedData || _formerWitness.Trial is not null))
+        if (repairMessage is RepairAsk refused && Serving.IsFormerWitness)
             _context.Transport.SendRepair(from, new RepairAnswer(refused.Group, refused.Hole, default));
         else if (repairMessage is RepairAsk request && !_snapshots.IsInstalling)
             _context.LogSink.Serve(from, request);

@@ -13,7 +13,7 @@ namespace RaftKv.Node.Driver;
 /// <summary>Acts on the guards' findings and the decisions of <see cref="ServingPolicy"/>. Only it stops a member or begins a repair.</summary>
 internal sealed class ServingExecutor(
     DriverContext context, PendingNodeRequests requests, MembershipManager membership, SnapshotAndRetentionCoordinator snapshots,
-    StateDivergenceDetector divergence, SplitBrainCoordinator? splitBrain, FormerWitnessCoordinator formerWitness)
+    StateDivergenceDetector divergence, FormerWitnessCoordinator formerWitness)
 {
     /// <summary>The repair that must finish before anything else is done, or null. A new driver continues after it.</summary>
     public LogOrStateRepairTask? ActiveRepair { get; private set; }
@@ -56,7 +56,6 @@ internal sealed class ServingExecutor(
                 break;
             case FindingKind.ListOutdated:
                 FailAllRequests(CreateError(NotServingReason.OutdatedList));
-                splitBrain!.MarkListOutdated();
                 break;
             case FindingKind.StateUntrusted:
                 FailWritesAndReads(NotServingReason.RebuildingState);

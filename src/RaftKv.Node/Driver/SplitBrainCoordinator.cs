@@ -16,6 +16,9 @@ internal sealed class SplitBrainCoordinator
     private readonly ISplitBrainRecords _records;
     private readonly SplitBrainExchange _exchange;
     private volatile OutdatedListGuard? _listGuard;
+    private bool _isListRefuted;
+
+    // Whether the log has recorded the proof, so that a new driver can repair it.
     private bool _isListOutdated;
 
     public SplitBrainCoordinator(DriverContext context, MembershipManager membership, ISplitBrainRecords records)
@@ -32,8 +35,11 @@ internal sealed class SplitBrainCoordinator
     public OriginGuard Origins { get; }
 
     public MemberListCheck ListCheck => _isListOutdated ? MemberListCheck.Outdated
-        : _listGuard is { IsWaiting: true } ? MemberListCheck.Pending
+        : AwaitsRecord || _listGuard is { IsWaiting: true } ? MemberListCheck.Pending
         : MemberListCheck.Trusted;
+
+    /// <summary>Whether a guard has found a split brain. The member does nothing until that is durable, and then stops or is replaced.</summary>
+    public bool AwaitsRecord => _isListRefuted || Origins.IsRefused;
 
     /// <summary>Whether a peer's list is still of interest. Any thread may read it.</summary>
     public bool QuestionsList => _listGuard is not null;
@@ -44,9 +50,14 @@ internal sealed class SplitBrainCoordinator
         finding = default;
         if (input is TickInput)
             _exchange.Tick();
+        if (input is ListOutdatedInput)
+        {
+            (_isListOutdated, finding) = (true, new Finding(FindingKind.ListOutdated));
+            return true;
+        }
         if (input is ReportHeardInput report && SplitBrainNotice.Decode(report.Report.Span) is { } notice)
         {
-            finding = OnNotice(report.From, notice);
+            OnNotice(report.From, notice);
             return true;
         }
         if (ListCheck != MemberListCheck.Trusted)
@@ -64,7 +75,7 @@ internal sealed class SplitBrainCoordinator
     public bool TryEndWait(out Finding finding)
     {
         finding = default;
-        if (ListCheck != MemberListCheck.Pending || !_listGuard!.TryEndWait())
+        if (AwaitsRecord || ListCheck != MemberListCheck.Pending || !_listGuard!.TryEndWait())
             return false;
         finding = Finding.StopFor(_records.PendingRefusal);
         if (!_context.Options.Damage.IsNone)
@@ -73,20 +84,14 @@ internal sealed class SplitBrainCoordinator
         return true;
     }
 
-    /// <inheritdoc cref="ISplitBrainRecords.MarkListOutdated"/>
-    public void MarkListOutdated()
-    {
-        _records.MarkListOutdated();
-        _isListOutdated = true;
-    }
-
     public bool MayExchangeWith(NodeId peer) => _listGuard?.Allows(peer) != false;
 
-    public bool MayReceive(Message message, out Finding finding)
+    public bool MayReceive(Message message)
     {
-        bool isAllowed = MayExchangeWith(message.From) && Origins.Allows(message);
-        finding = isAllowed ? default : Finding.StopFor(Origins.Refusal);
-        return isAllowed;
+        if (!AwaitsRecord && MayExchangeWith(message.From) && Origins.Allows(message))
+            return true;
+        _context.State.IsSteady &= !AwaitsRecord;
+        return false;
     }
 
     /// <summary>Called with each list under which the member is about to write.</summary>
@@ -110,25 +115,32 @@ internal sealed class SplitBrainCoordinator
         finding = input is StopInput ? Finding.StopFor(NodeErrorFactory.Stopped()) : default;
         if (input is PeerGoneInput gone)
             _records.SetAbsent(gone.Peer, isAbsent: true);
-        return _isListOutdated || input is PeerGoneInput or StopInput or TickInput or MessagesInput or MembersHeardInput or PeerAppliedInput;
+        return _isListOutdated || (AwaitsRecord && input is AppliedInput or RepairHeardInput)
+            || input is PeerGoneInput or StopInput or TickInput or MessagesInput or MembersHeardInput or PeerAppliedInput;
     }
 
-    private Finding OnNotice(NodeId from, SplitBrainNotice notice)
+    private void OnNotice(NodeId from, SplitBrainNotice notice)
     {
         if (notice.Kind == SplitBrainNoticeKind.Query)
         {
             _exchange.Respond(from, notice);
             // A quiesced member would go on reporting a leader that is gone.
             _context.Core.Wake();
-            return default;
+            return;
         }
         if (notice.Kind == SplitBrainNoticeKind.Response)
             Origins.OnResponse(from, notice);
-        if (_isListOutdated || _listGuard is not { } guard)
-            return default;
-        if (guard.IsProof(notice))
-            return guard.MayHaveServed ? Finding.StopFor(_records.RefuseAsSecondLeader()) : new Finding(FindingKind.ListOutdated);
-        guard.OnNotice(from, notice);
-        return default;
+        if (AwaitsRecord || _listGuard is not { } guard)
+            return;
+        if (!guard.IsProof(notice))
+        {
+            guard.OnNotice(from, notice);
+            return;
+        }
+        _isListRefuted = true;
+        if (guard.MayHaveServed)
+            _records.RefuseAsSecondLeader();
+        else
+            _records.MarkListOutdated();
     }
 }

@@ -57,23 +57,20 @@ internal sealed class JoinedClusterMarkers
     public long? FindOverride(GroupId group, Configuration configuration, MemberIncarnation self) =>
         !IsRecordedIn(configuration, self) && Find(group) is { } identity && identity != configuration.Identity ? identity : null;
 
-    /// <summary>Called on the loop before a configuration from another member is stored. In most clusters, it never writes.</summary>
+    /// <summary>Called before a configuration from another member is stored. The record applies at once.</summary>
+    /// <returns>The change of the files, which must be durable before the configuration. In most clusters, it is always null.</returns>
     /// <param name="group">The group.</param>
     /// <param name="configuration">The configuration of an entry or a snapshot.</param>
     /// <param name="self">This member and its disk.</param>
     /// <param name="clusterIdentity">The group's identity in the sender's cluster, or 0 if it is unknown.</param>
-    public void RecordIfDifferent(GroupId group, Configuration configuration, MemberIncarnation self, long clusterIdentity)
+    public Action? RecordIfDifferent(GroupId group, Configuration configuration, MemberIncarnation self, long clusterIdentity)
     {
         long? recordedIdentity = Find(group);
         bool isDifferent = recordedIdentity is null
             ? configuration.Identity != clusterIdentity
             : recordedIdentity != clusterIdentity && clusterIdentity != 0;
         if (!isDifferent || IsRecordedIn(configuration, self))
-            return;
-        if (recordedIdentity is { } outdatedIdentity and not 0)
-            _root.DeleteMatchingDurably(name => name == FileNameOf(group, outdatedIdentity));
-        // A full disk must not stop the member. The record then lasts only as long as the process.
-        _ = MarkerFile.TryCreate(_root, FileNameOf(group, clusterIdentity));
+            return null;
         lock (_lock)
         {
             if (clusterIdentity == 0)
@@ -81,6 +78,13 @@ internal sealed class JoinedClusterMarkers
             else
                 _identities[group] = clusterIdentity;
         }
+        return () =>
+        {
+            if (recordedIdentity is { } outdatedIdentity and not 0)
+                _root.DeleteMatchingDurably(name => name == FileNameOf(group, outdatedIdentity));
+            // A full disk must not stop the member. The record then lasts only as long as the process.
+            _ = MarkerFile.TryCreate(_root, FileNameOf(group, clusterIdentity));
+        };
     }
 
     // A configuration that records this disk was written by a cluster that this member belongs to, not by a former one.

@@ -10,7 +10,7 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Node.Start;
 
 /// <summary>Records each group's <see cref="GroupOrigin"/> in the name of an empty file. Thread-safe.</summary>
-/// <remarks>An unknown origin matches any other. A crash or a full disk may therefore leave an origin unknown, but never wrong.</remarks>
+/// <remarks>An unknown origin matches any other. After a crash or a full disk, an origin may be unknown, but never wrong.</remarks>
 internal sealed class OriginMarkers
 {
     public const string Prefix = "origin-";
@@ -57,38 +57,34 @@ internal sealed class OriginMarkers
             return _origins.GetValueOrDefault(group, _hasDefault ? GroupOrigin.Empty : GroupOrigin.Unknown);
     }
 
-    /// <summary>Durably replaces a group's origin. Before it replaces one known origin by another, a group with data sets it to unknown.</summary>
-    public void Set(GroupId group, GroupOrigin origin)
+    /// <summary>Replaces a group's origin at once. Before it replaces one known origin by another, a group with data sets it to unknown.</summary>
+    /// <returns>The change of the files. Changes must run in their order, and each before the group's next write.</returns>
+    public Action Set(GroupId group, GroupOrigin origin)
     {
+        List<string> namesToDelete = [];
+        string? nameToCreate = null;
         lock (_lock)
         {
-            if (origin == GroupOrigin.Unknown)
-                DeleteDefault();
+            if (origin == GroupOrigin.Unknown && _hasDefault)
+            {
+                namesToDelete.Add(DefaultFileName);
+                _hasDefault = false;
+            }
             if (_origins.Remove(group, out GroupOrigin? previousOrigin))
-                Delete(FileNameOf(group, previousOrigin));
-            if (Find(group) == origin)
-                return;
-            if (MarkerFile.TryCreate(_root, FileNameOf(group, origin)))
-                ToggleInDigest(FileNameOf(group, _origins[group] = origin));
-            else
-                DeleteDefault();
+                namesToDelete.Add(FileNameOf(group, previousOrigin));
+            namesToDelete.ForEach(ToggleInDigest);
+            if (Find(group) != origin)
+                ToggleInDigest(nameToCreate = FileNameOf(group, _origins[group] = origin));
         }
+        return () =>
+        {
+            namesToDelete.ForEach(name => MarkerFile.Delete(_root, name));
+            if (nameToCreate is not null && !MarkerFile.TryCreate(_root, nameToCreate))
+                MarkerFile.Delete(_root, DefaultFileName);
+        };
     }
 
     private static string FileNameOf(GroupId group, GroupOrigin origin) => $"{Prefix}{group}-{origin.Name}";
-
-    private void DeleteDefault()
-    {
-        if (_hasDefault)
-            Delete(DefaultFileName);
-        _hasDefault = false;
-    }
-
-    private void Delete(string name)
-    {
-        MarkerFile.Delete(_root, name);
-        ToggleInDigest(name);
-    }
 
     private void ToggleInDigest(string name) =>
         Volatile.Write(ref _digest, _digest ^ BinaryPrimitives.ReadInt64LittleEndian(SHA256.HashData(Encoding.UTF8.GetBytes(name))));

@@ -64,7 +64,7 @@ internal sealed class LogEraser(
 
     /// <summary>Deletes the marker before any later write to the log. A failure stops the member, because the marker would be false.</summary>
     public void DeleteWitnessMarker() =>
-        host.LogWriteWorker.Enqueue(sink, () => host.RootDirectory.DeleteMatchingDurably(name => name == MarkerFileName(WitnessErasureId)));
+        host.LogWriteWorker.EnqueueMarker(() => host.RootDirectory.DeleteMatchingDurably(name => name == MarkerFileName(WitnessErasureId)));
 
     /// <summary>As <see cref="BeginErasureAsync"/>, but each call begins again, because more data may have arrived.</summary>
     public Task BeginWitnessErasureAsync() => RunOnLogThreadAsync(() =>

@@ -38,9 +38,12 @@ internal sealed class MemberListRecorder(GroupId group, HostRuntime host, Member
     {
         long clusterIdentity = host.IdentityTracker.IdentityAccordingTo(sender, group);
         foreach (Configuration compared in MemberListRules.FindListsToCompare(self.Node, _lastStoredList, list, host.Options.UsesDiscovery))
-            host.JoinedClusters.RecordIfDifferent(group, compared, self, clusterIdentity);
+        {
+            if (host.JoinedClusters.RecordIfDifferent(group, compared, self, clusterIdentity) is { } writeMarker)
+                host.LogWriteWorker.EnqueueMarker(writeMarker);
+        }
         _lastStoredList = list;
         if (MemberListRules.NeedsReceiptMarker(self.Node, _ownFirstList, list, isLogEmpty))
-            host.JoinedClusters.RecordReceivedFirstList(group);
+            host.LogWriteWorker.EnqueueMarker(() => host.JoinedClusters.RecordReceivedFirstList(group));
     }
 }

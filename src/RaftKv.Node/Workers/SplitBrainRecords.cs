@@ -1,4 +1,5 @@
 using RaftKv.Node.Driver;
+using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
@@ -19,7 +20,7 @@ internal sealed class SplitBrainRecords(GroupId group, HostRuntime host, EntrySt
         {
             if (value == Origin)
                 return;
-            host.Origins.Set(group, value);
+            host.LogWriteWorker.EnqueueMarker(host.Origins.Set(group, value));
             host.IdentityTracker.OnOriginChanged();
         }
     }
@@ -41,10 +42,8 @@ internal sealed class SplitBrainRecords(GroupId group, HostRuntime host, EntrySt
         get => _hasLedAlone;
         set
         {
-            if (value && !_hasLedAlone)
-                _markerFiles.RecordLedAlone();
-            else if (!value && _hasLedAlone)
-                _markerFiles.DeleteLedAlone();
+            if (value != _hasLedAlone)
+                host.LogWriteWorker.EnqueueMarker(value ? _markerFiles.RecordLedAlone : _markerFiles.DeleteLedAlone);
             _hasLedAlone = value;
         }
     }
@@ -70,27 +69,30 @@ internal sealed class SplitBrainRecords(GroupId group, HostRuntime host, EntrySt
 
     public void SetAbsent(NodeId peer, bool isAbsent) => host.PeerOrigins.SetAbsent(peer, isAbsent);
 
-    // The driver has given the log's thread no write yet, so the loop may write.
-    public void MarkListOutdated()
+    public void MarkListOutdated() => host.LogWriteWorker.EnqueueMarker(() =>
     {
         if (log.Repair.Damage.IsNone)
             log.Repair.Doubt();
         log.Repair.IsListOutdated = true;
+        host.Loop.Post(group, new ListOutdatedInput());
         _listOutdated.SetResult();
-    }
+    });
 
     public void ReportSecondLeader(NodeId member) => host.ReportSecondLeader(group, member);
 
-    public RaftKvException RefuseAsSecondLeader()
+    public void RefuseAsSecondLeader()
     {
         ReportSecondLeader(Self);
-        _markerFiles.RecordSecondLeader();
-        return StartRefusals.SecondLeader(host.RootDirectory.Path, Self, group, sharesHost);
+        StopAfter(_markerFiles.RecordSecondLeader, StartRefusals.SecondLeader(host.RootDirectory.Path, Self, group, sharesHost));
     }
 
-    public RaftKvException RefuseForOrigin(NodeId leader, GroupOrigin leaderOrigin)
+    public void RefuseForOrigin(NodeId leader, GroupOrigin leaderOrigin) => StopAfter(
+        _markerFiles.RecordOtherOrigin,
+        StartRefusals.OtherOrigin(host.RootDirectory.Path, (Self, Origin), (leader, leaderOrigin), group, sharesHost));
+
+    private void StopAfter(Action writeMarker, RaftKvException refusal) => host.LogWriteWorker.EnqueueMarker(() =>
     {
-        _markerFiles.RecordOtherOrigin();
-        return StartRefusals.OtherOrigin(host.RootDirectory.Path, (Self, Origin), (leader, leaderOrigin), group, sharesHost);
-    }
+        writeMarker();
+        host.Loop.Post(group, new FaultInput(refusal));
+    });
 }

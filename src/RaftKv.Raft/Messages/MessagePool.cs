@@ -6,7 +6,7 @@ namespace RaftKv.Raft.Messages;
 /// <param name="busyCores">For how many busy cores it has room.</param>
 internal sealed class MessagePool(int busyCores)
 {
-    // The pool size for each kind and core. It covers a group's messages in flight at typical latency. A larger pool would waste memory in idle groups.
+    // The pool size for each kind and core. It covers a group's messages in flight at typical latency.
     private const int MessagesPerKindMax = 128;
 
     private BoundedPool<AppendRequest> _appendRequests = new(busyCores * MessagesPerKindMax);

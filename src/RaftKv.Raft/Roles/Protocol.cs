@@ -485,7 +485,10 @@ internal sealed class Protocol
     {
         // A host's many windows would outlive the garbage collector's young generation, and add nothing while all followers keep up.
         if (_sharesMemory && Log.BytesInMemory > 0)
-            Log.EvictDurableEntries(0, LogIndex.Min(ApplyFlow.LastIndexSentToApply, (Role as LeaderRole)?.Replicator.LowestMatchIndex ?? CommitIndex));
+        {
+            LogIndex lastReplicated = Role is LeaderRole leader ? leader.Replicator.LowestMatchIndex : CommitIndex;
+            Log.EvictDurableEntries(0, LogIndex.Min(ApplyFlow.LastIndexSentToApply, lastReplicated));
+        }
         Log.EvictDurableEntries(Limits.WindowBytes, ApplyFlow.LastIndexSentToApply);
         Log.EvictDurableEntries(Limits.WindowBytes + Limits.ApplyBytes, Log.DurableIndex);
     }

@@ -92,6 +92,14 @@ public sealed class ServingPolicyTests
         static facts => ServingPolicy.FindUnreadiness(facts, CaughtUpVoter) == NotServingReason.None,
         static decision => decision == ServingPolicy.Decide(default));
 
+    // A draining member still serves, and an outdated list lasts only until the driver is replaced.
+    [Fact]
+    public void A_refused_request_and_the_readiness_give_the_same_reason() => Assert.Empty(AllFacts()
+        .Where(static facts =>
+            ServingPolicy.Decide(facts).RequestRefusal is var refusal and not (NotServingReason.None or NotServingReason.OutdatedList)
+            && (!facts.IsDraining || refusal == NotServingReason.Stopping) && refusal != ServingPolicy.FindUnreadiness(facts, CaughtUpVoter))
+        .Take(3));
+
     [Fact]
     public void A_member_is_ready_only_as_a_full_member_that_has_caught_up_with_a_leader()
     {

@@ -35,8 +35,9 @@ public sealed class FormerWitnessHostTests
         await first.Members.AddAsync(Third, address, Token);
         await WriteAsync(first, commands: 2);
         await cluster.StartHostAsync(3);
-        await cluster.StartMemberAsync(3, Group, 1, 2, 3);
-        await Until.True(() => cluster.Node(3, Group).Status.IsReady, "host 3 is ready");
+        RaftNode third = await cluster.StartMemberAsync(3, Group, 1, 2, 3);
+        await Until.True(() => third.Status is { IsReady: true } or { StopReason: not null }, "host 3 is ready");
+        Assert.Null(third.Status.StopReason);
         await first.Members.MoveLeaderAsync(Third, Token);
         await cluster.Node(3, Group).ReadBarrierAsync(Token);
 

@@ -114,6 +114,9 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         return true;
     }
 
+    /// <summary>Records that a leader has added this member in a later entry. Only a peer's notice can then prove a removal.</summary>
+    public void OnAddedAgain() => _isAdmittedWithThisDisk = false;
+
     /// <summary>Whether the current configuration is committed and removes this member with its current disk.</summary>
     public bool IsSelfRemoved(LogIndex commitIndex) =>
         _isAdmittedWithThisDisk && IsConfigurationCommitted(commitIndex) && IsSelfRemovedBy(_configurationIndex, Configuration);

@@ -20,7 +20,7 @@ internal sealed class PendingNodeRequests(DriverContext context)
 
     public LeadershipTransferManager LeadershipTransfers { get; } = new(context.Options);
 
-    /// <summary>False if no request has been pending since the last tick. Most members of a host's many groups then need not load the lists.</summary>
+    /// <summary>False if no request has been pending since the last tick. The lists then need not be loaded.</summary>
     public bool IsInUse { get; private set; }
 
     public int Count => IsInUse ? Proposals.Count + Reads.Count + LeadershipTransfers.PendingCount : 0;

@@ -20,6 +20,9 @@ internal readonly record struct ServingDecision
     /// <summary>Whether the state must be replaced. The layers above then read nothing from it, not even without a read barrier.</summary>
     public bool IsRebuilding { get; init; }
 
+    /// <summary>Whether the member is expected to have commands that it lacks, so that its entries cannot repair another member's log.</summary>
+    public bool IsFormerWitness { get; init; }
+
     /// <summary>Whether nothing is in progress that needs every tick on time.</summary>
     public bool IsSettled { get; init; }
 

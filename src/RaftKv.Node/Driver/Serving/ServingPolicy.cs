@@ -31,6 +31,7 @@ internal static class ServingPolicy
             // Until the member knows its role, the gap may yet be closed by a snapshot.
             HoldsAcceptedRequests = facts.HasGap,
             IsRebuilding = IsRebuilding(facts),
+            IsFormerWitness = IsFormerWitness(facts),
             IsSettled = nextAction == DriverAction.Run && !facts.IsStopRequested && !facts.IsDraining && !IsFormerWitness(facts),
             Participation = participation,
             // A leader with a gap could not supply the commands that it has acknowledged.
@@ -45,7 +46,7 @@ internal static class ServingPolicy
         ({ IsStopped: true }, _) => NotServingReason.Stopped,
         // A draining member still serves its own application, but should get no more traffic.
         ({ IsStopRequested: true } or { IsDraining: true }, _) => NotServingReason.Stopping,
-        _ when IsFormerWitness(facts) => NotServingReason.FormerWitness,
+        _ when IsFormerWitness(facts) || facts.Repair == RepairKind.SetAside => NotServingReason.FormerWitness,
         (_, { IsListedAsWitness: true }) => NotServingReason.Witness,
         ({ Repair: RepairKind.Log }, _) => NotServingReason.RepairingLog,
         ({ Repair: not RepairKind.None } or { IsStateUntrusted: true }, _) => NotServingReason.RebuildingState,
@@ -70,21 +71,22 @@ internal static class ServingPolicy
         (false, true) => DamageResponse.Stop,
     };
 
+    // The reasons have the same order as in FindUnreadiness.
     private static NotServingReason FindRefusal(in ServingFacts facts, RequestKind kind) => (facts, kind) switch
     {
         ({ IsStopped: true }, _) => NotServingReason.Stopped,
-        // While the check is only pending, requests wait as they do for any election.
-        ({ ListCheck: MemberListCheck.Outdated }, _) => NotServingReason.OutdatedList,
-        ({ Repair: RepairKind.Log }, _) => NotServingReason.RepairingLog,
-        ({ Repair: RepairKind.SetAside }, _) => NotServingReason.FormerWitness,
-        ({ Repair: RepairKind.State } or { IsStateUntrusted: true }, _) => NotServingReason.RebuildingState,
         // A member that stops still sends its state, because its replacement may need it.
-        (_, RequestKind.Snapshot) => facts.HasGap ? NotServingReason.DataGap : NotServingReason.None,
+        ({ IsStopRequested: true }, not RequestKind.Snapshot) => NotServingReason.Stopping,
+        // A follower's write could now be acknowledged after the leader's last backup.
+        ({ IsDraining: true, IsApplicationDrained: true, IsLeader: false }, not RequestKind.Snapshot) => NotServingReason.Stopping,
         // A change of membership needs no state, and an operator may need one to get out of this.
         (_, RequestKind.WriteReadOrTransfer) when IsFormerWitness(facts) => NotServingReason.FormerWitness,
-        ({ IsStopRequested: true }, _) => NotServingReason.Stopping,
-        // A follower's write could now be acknowledged after the leader's last backup.
-        ({ IsDraining: true, IsApplicationDrained: true, IsLeader: false }, _) => NotServingReason.Stopping,
+        ({ Repair: RepairKind.SetAside }, _) => NotServingReason.FormerWitness,
+        ({ Repair: RepairKind.Log }, _) => NotServingReason.RepairingLog,
+        ({ Repair: RepairKind.State } or { IsStateUntrusted: true }, _) => NotServingReason.RebuildingState,
+        // While the check is only pending, requests wait as they do for any election.
+        ({ ListCheck: MemberListCheck.Outdated }, _) => NotServingReason.OutdatedList,
+        ({ HasGap: true }, RequestKind.Snapshot) => NotServingReason.DataGap,
         _ => NotServingReason.None,
     };
 

@@ -14,8 +14,8 @@ internal sealed class OriginGuard(DriverContext context, ISplitBrainRecords reco
     private SplitBrainNotice? _leaderResponse;
     private GroupOrigin? _originOfSnapshots;
 
-    /// <summary>Why the member must stop, or null.</summary>
-    public RaftKvException? Refusal { get; private set; }
+    /// <summary>Whether the member has been refused, and is about to stop.</summary>
+    public bool IsRefused { get; private set; }
 
     private bool IsEmpty => context.Core.Status.Last.Index == LogIndex.Zero && !records.HasInitialState;
 
@@ -63,11 +63,17 @@ internal sealed class OriginGuard(DriverContext context, ISplitBrainRecords reco
         if (message is SnapshotOffer offer && offer.AtLeast.Index > context.Core.Commit && !records.WasRefusedForOrigin)
             _originOfSnapshots = leaderOrigin;
         else if (!IsEmpty)
-            Refusal = records.RefuseForOrigin(message.From, leaderOrigin);
+            Refuse(message.From, leaderOrigin);
         // A directory of an earlier release would need a file for each new group.
         else if (records.Origin != GroupOrigin.Unknown || leaderOrigin != GroupOrigin.Empty)
             records.Origin = leaderOrigin;
-        return Refusal is null;
+        return !IsRefused;
+    }
+
+    private void Refuse(NodeId leader, GroupOrigin leaderOrigin)
+    {
+        IsRefused = true;
+        records.RefuseForOrigin(leader, leaderOrigin);
     }
 
     // Returns null if the leader has yet to respond.

@@ -121,6 +121,9 @@ internal sealed class LogWriteWorker
     /// <summary>Queues work on the whole log, to run after all earlier jobs.</summary>
     public void Enqueue(Action work) => _jobs.Add(new LogJob(null!, null, work));
 
+    /// <summary>Queues the change of a marker file. It runs after all earlier jobs, and is durable before any later job begins.</summary>
+    public void EnqueueMarker(Action write) => _jobs.Add(new LogJob(null!, null, write, PrecedesLaterWrites: true));
+
     /// <summary>Tries again to reserve space for future segments; see <see cref="WriteAheadLog.LookForRoom"/>.</summary>
     public void ReserveSegmentSpace() => Enqueue(_reserveSpaceAction);
 
@@ -150,9 +153,21 @@ internal sealed class LogWriteWorker
 
     private async ValueTask ProcessJobsAsync(List<LogJob> jobs)
     {
-        long batchBytes = 0;
-        foreach (LogJob job in jobs)
+        for (int start = 0, end; start < jobs.Count; start = end)
         {
+            int marker = jobs.FindIndex(start, static job => job.PrecedesLaterWrites);
+            end = marker < 0 ? jobs.Count : marker + 1;
+            await ProcessRangeAsync(jobs, start, end).InPlace();
+        }
+    }
+
+    // The writes come first, so that they share a flush.
+    private async ValueTask ProcessRangeAsync(List<LogJob> jobs, int start, int end)
+    {
+        long batchBytes = 0;
+        for (int i = start; i < end; i++)
+        {
+            LogJob job = jobs[i];
             if (job is { Ready: null, IsInitialState: false })
                 continue;
             if (job.GroupSink.AddToBatch(job.Ready))
@@ -165,8 +180,9 @@ internal sealed class LogWriteWorker
         }
         if (_groupsInBatch.Count > 0)
             await WriteReadyBatchAsync().InPlace();
-        foreach (LogJob job in jobs)
+        for (int i = start; i < end; i++)
         {
+            LogJob job = jobs[i];
             if (job.ReleaseThrough != LogIndex.Zero)
                 _collectedReleases.Add(job);
             if (job.Work is null)
@@ -241,5 +257,6 @@ internal sealed class LogWriteWorker
 
     // A Ready or an initial state to write, or a release or other work that runs after the writes queued before it.
     private readonly record struct LogJob(
-        GroupLogSink GroupSink, Ready? Ready, Action? Work, LogIndex ReleaseThrough = default, bool IsInitialState = false);
+        GroupLogSink GroupSink, Ready? Ready, Action? Work, LogIndex ReleaseThrough = default, bool IsInitialState = false,
+        bool PrecedesLaterWrites = false);
 }

@@ -84,8 +84,8 @@ internal sealed class GroupStatusReporter(NodeStatusPublisher publisher, Func<in
 
     // Proposals wait for admission only behind others that are pending.
     private Progress ReadProgress(NodeDriver driver) => new(
-        driver.Term, driver.LogEnd, driver.Commit, driver.Applied, driver.PendingProposals == 0 ? 0 : driver.PendingProposals + countWaitingProposals(),
-        driver.PendingReads);
+        driver.Term, driver.LogEnd, driver.Commit, driver.Applied,
+        driver.PendingProposals == 0 ? 0 : driver.PendingProposals + countWaitingProposals(), driver.PendingReads);
 
     private readonly record struct Progress(
         Term Term, (LogIndex Last, LogIndex Durable) LogEnd, LogIndex Commit, LogIndex Applied, int PendingProposals, int PendingReads);

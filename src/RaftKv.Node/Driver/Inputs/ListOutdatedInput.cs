@@ -1,0 +1,4 @@
+namespace RaftKv.Node.Driver.Inputs;
+
+/// <summary>The log durably records that its list of members is outdated.</summary>
+internal sealed class ListOutdatedInput : NodeInput;
