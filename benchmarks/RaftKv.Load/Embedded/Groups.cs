@@ -13,12 +13,10 @@ internal sealed class Groups : IMeasurement
     private const int WarmUpTurns = 4;
     private const int Turns = 12;
 
-    // Five seconds, so that idle groups can be measured before they quiesce.
-    private const int QuiesceTicks = 50;
+    private const int QuiesceTicks = 10;
 
     private static readonly TimeSpan Turn = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan Settle = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Settle = TimeSpan.FromSeconds(2);
 
     // A quiesced group handles its ticks about every 1.7 s.
     private static readonly TimeSpan Idle = TimeSpan.FromSeconds(3.4);
@@ -35,6 +33,8 @@ internal sealed class Groups : IMeasurement
             foreach (BuildComparison.Build build in Enumerable.Range(0, options.Runs).SelectMany(comparison.InTurn))
                 await MeasureManyGroupsAsync(build, options, directory, groupCount, bytesBefore);
         }
+        foreach (BuildComparison.Build build in comparison.Builds)
+            await MeasureQuiescedGroupsAsync(build, options, directory);
         return comparison.Figures;
     }
 
@@ -44,7 +44,7 @@ internal sealed class Groups : IMeasurement
     {
         Dictionary<BuildComparison.Build, Hosts> hostsByBuild = [];
         foreach (BuildComparison.Build build in comparison.Builds)
-            hostsByBuild[build] = await OpenAsync(build, options, directory, groupCount: 1);
+            hostsByBuild[build] = await OpenAsync(build, options, directory, groupCount: 1, quiesceTicks: 0);
         for (int turn = -WarmUpTurns; turn < Turns; turn++)
         {
             foreach (int callers in options.Clients)
@@ -66,25 +66,38 @@ internal sealed class Groups : IMeasurement
         BuildComparison.Build build, LoadOptions options, string directory, int groupCount, long bytesBefore)
     {
         (Readings readings, string what) = (build.Readings, $"{groupCount:N0} groups");
-        Hosts hosts = await OpenAsync(build, options, directory, groupCount);
+        bool isLargest = groupCount == options.GroupCount;
+        Hosts hosts = await OpenAsync(build, options, directory, groupCount, quiesceTicks: 0);
         await using IAsyncDisposable lifetime = hosts.Lifetime;
         double memberKilobytes = (GC.GetTotalMemory(forceFullCollection: true) - bytesBefore) / 1024.0 / (3 * groupCount);
-        await hosts.ProposeAsync(CallerCount, WarmUp);
-        (double rate, double cpuMicros) = await hosts.ProposeAsync(CallerCount, TimeSpan.FromSeconds(options.SecondsOr(3)));
-        readings.Add($"{what}: proposals of {CallerCount:N0} callers", rate, "/s", Target.RatioAtLeast(1.5));
+        await hosts.ProposeAsync(CallerCount, TimeSpan.FromSeconds(options.WarmUpSeconds));
+        using LogWriteCounter logWrites = new();
+        (long start, long allocatedBefore) = (Stopwatch.GetTimestamp(), GC.GetTotalAllocatedBytes());
+        (double rate, double cpuMicros) = await hosts.ProposeAsync(CallerCount, TimeSpan.FromSeconds(isLargest ? options.SecondsOr(20) : 3));
+        double proposals = rate * Stopwatch.GetElapsedTime(start).TotalSeconds;
+        readings.Add($"{what}: proposals of {CallerCount:N0} callers", rate, "/s", isLargest ? Target.RatioAtLeast(2) : Target.RatioAtLeast(0.97));
         readings.Add($"{what}: CPU time of a proposal", cpuMicros, "µs");
-        if (groupCount != options.GroupCount)
+        readings.Add($"{what}: allocated for a proposal", (GC.GetTotalAllocatedBytes() - allocatedBefore) / proposals, "B");
+        readings.Add($"{what}: entries in a flush of a host's log", 3 * proposals / logWrites.Count, "");
+        if (!isLargest)
             return;
-        readings.Add($"{what}: share of a core for an idle host", await MeasureIdleHostAsync(), "%", Target.RatioAtMost(2.0 / 3));
-        await Task.Delay(Settle);
-        readings.Add($"{what}: share of a core for a quiesced host", await MeasureIdleHostAsync(), "%", Target.AtMost(5.0 / 3));
+        readings.Add($"{what}: share of a core for an idle host", await MeasureIdleHostAsync(), "%", Target.RatioAtMost(0.5));
         readings.Add($"{what}: until each has a leader", hosts.StartSeconds, "s", Target.AtMost(5));
         readings.Add($"{what}: memory of a member", memberKilobytes, "KiB");
     }
 
-    private static Task<Hosts> OpenAsync(BuildComparison.Build build, LoadOptions options, string directory, int groupCount) =>
+    private static async Task MeasureQuiescedGroupsAsync(BuildComparison.Build build, LoadOptions options, string directory)
+    {
+        Hosts hosts = await OpenAsync(build, options, directory, options.GroupCount, QuiesceTicks);
+        await using IAsyncDisposable lifetime = hosts.Lifetime;
+        await Task.Delay(Settle);
+        build.Readings.Add(
+            $"{options.GroupCount:N0} groups: share of a core for a quiesced host", await MeasureIdleHostAsync(), "%", Target.AtMost(5.0 / 3));
+    }
+
+    private static Task<Hosts> OpenAsync(BuildComparison.Build build, LoadOptions options, string directory, int groupCount, int quiesceTicks) =>
         build.Library.Call<Task<Hosts>>(
-            typeof(GroupHosts), nameof(GroupHosts.OpenAsync), Path.Combine(directory, build.Readings.Name), groupCount, QuiesceTicks, options.Size);
+            typeof(GroupHosts), nameof(GroupHosts.OpenAsync), Path.Combine(directory, build.Readings.Name), groupCount, quiesceTicks, options.Size);
 
     // Returns the percentage of a core that each of the three hosts uses.
     private static async Task<double> MeasureIdleHostAsync()
