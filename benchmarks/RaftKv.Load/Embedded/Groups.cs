@@ -16,7 +16,9 @@ internal sealed class Groups : IMeasurement
     private const int QuiesceTicks = 10;
 
     private static readonly TimeSpan Turn = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan Settle = TimeSpan.FromSeconds(2);
+
+    // The JIT compiler needs this long for the code that only idle groups run.
+    private static readonly TimeSpan Settle = TimeSpan.FromSeconds(6);
 
     // A quiesced group handles its ticks about every 1.7 s.
     private static readonly TimeSpan Idle = TimeSpan.FromSeconds(3.4);
@@ -90,7 +92,6 @@ internal sealed class Groups : IMeasurement
     {
         Hosts hosts = await OpenAsync(build, options, directory, options.GroupCount, QuiesceTicks);
         await using IAsyncDisposable lifetime = hosts.Lifetime;
-        await Task.Delay(Settle);
         build.Readings.Add(
             $"{options.GroupCount:N0} groups: share of a core for a quiesced host", await MeasureIdleHostAsync(), "%", Target.AtMost(5.0 / 3));
     }

@@ -13,11 +13,15 @@ namespace RaftKv.Node.Workers;
 /// </remarks>
 internal sealed class InputDeferrer
 {
-    private const int InputsMax = 16;
+    private const int TicksMax = 16;
+
+    // An idle follower gets a heartbeat for each tick.
+    private const int InputsMax = 2 * TicksMax;
 
     private InputArray _inputs;
     private Deferrable _deferrable;
     private int _count;
+    private int _tickCount;
     private bool _hadMessageSinceTick;
     private Term _term;
     private IdleFollower _idleFollower;
@@ -71,6 +75,7 @@ internal sealed class InputDeferrer
     {
         Deferrable kind = input switch
         {
+            TickInput when _tickCount == TicksMax => Deferrable.None,
             TickInput => _hadMessageSinceTick ? Deferrable.AnyTick | Deferrable.TickAfterMessage : Deferrable.AnyTick,
             PersistedInput => Deferrable.Persisted,
             AppliedInput => Deferrable.Applied,
@@ -78,9 +83,10 @@ internal sealed class InputDeferrer
         };
         if (!MayDefer(kind))
             return false;
-        // The next tick publishes a result in the status.
-        if (input is not TickInput)
-            _deferrable &= ~Deferrable.TickAfterMessage;
+        if (input is TickInput)
+            _tickCount++;
+        else
+            _deferrable &= ~Deferrable.TickAfterMessage; // the next tick shows the result in the status
         Add(input);
         return true;
     }
@@ -92,7 +98,7 @@ internal sealed class InputDeferrer
         response = MayDefer(Deferrable.Heartbeat) ? _idleFollower.RespondTo(message) : null;
         if (response is not null)
             Add(_leaderContact ??= new MessagesInput([IdleFollower.CreateContact((Heartbeat)message)]));
-        else if (MayDefer(Deferrable.HeartbeatResponse) && message is HeartbeatResponse && message.Term == _term)
+        else if (MayDefer(Deferrable.HeartbeatResponse) && message is HeartbeatResponse { Round: > 0 } && message.Term == _term)
             Add(new MessagesInput([message]));
         else
             return false;
@@ -102,7 +108,7 @@ internal sealed class InputDeferrer
     public void OnHandled(NodeInput input)
     {
         _inputs[.._count].Clear();
-        (_count, _deferrable) = (0, Deferrable.None);
+        (_count, _tickCount, _deferrable) = (0, 0, Deferrable.None);
         Track(input);
     }
 
