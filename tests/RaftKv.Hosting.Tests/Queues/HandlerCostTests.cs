@@ -4,7 +4,10 @@ using static RaftKv.Hosting.Tests.Queues.QueueReplicas;
 namespace RaftKv.Hosting.Tests.Queues;
 
 /// <summary>What one item costs three replicas, with ten times the handlers, the backlog and the delayed items.</summary>
+/// <remarks>It runs alone, because a handler also reads each item's trace context while any test of the process listens to traces.</remarks>
 [Long]
+[Collection(nameof(HandlerCostTests))]
+[CollectionDefinition(nameof(HandlerCostTests), DisableParallelization = true)]
 public sealed class HandlerCostTests
 {
     [Theory]
