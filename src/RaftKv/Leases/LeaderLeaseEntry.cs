@@ -69,6 +69,9 @@ internal sealed class LeaderLeaseEntry
     /// <summary>Whether the deadline still comes from a stored deadline of an earlier leader.</summary>
     public bool HasInheritedDeadline { get; private set; }
 
+    /// <summary>Whether the previous leader has stated the remaining time. That already accounts for any time that this leader has missed.</summary>
+    public bool IsDeadlineHandedOver { get; set; }
+
     /// <summary>Whether the lease's expiry has been proposed. Requests then wait for the result.</summary>
     public bool IsExpiryProposed { get; set; }
 

@@ -139,7 +139,8 @@ internal sealed class LeaderLeaseTracker
                 (_clusterClockOffset + new ClusterTime(0, extraDowntimeMillis), _clockLoggedAt - extraDowntimeMillis);
         foreach (LeaderLeaseEntry entry in _table.Entries.Where(static entry => entry is { ExpiresDuringDowntime: true, HasInheritedDeadline: true }))
         {
-            entry.ShortenDeadline(entry.DeadlineLocalMillis - extraDowntimeMillis);
+            if (!entry.IsDeadlineHandedOver)
+                entry.ShortenDeadline(entry.DeadlineLocalMillis - extraDowntimeMillis);
             entry.MustLogDeadline |= _hasLoggedClock;
             _table.Schedule(entry);
         }
@@ -226,6 +227,7 @@ internal sealed class LeaderLeaseTracker
             if (_table.Find(remainingTime.LeaseId) is { IsUnrenewedFromEarlierTerm: true } entry && entry.GrantLogIndex == remainingTime.GrantIndex)
             {
                 entry.ShortenDeadline(receivedAt.MillisOnClockOfLease(entry.Id) + remainingTime.RemainingMillis);
+                entry.IsDeadlineHandedOver = true;
                 _table.Schedule(entry);
             }
         }
