@@ -34,6 +34,21 @@ public sealed class RemovalTests
     }
 
     [Theory]
+    [InlineData(11, true)]
+    [InlineData(12, false)]
+    public void A_leaderless_member_obeys_only_the_removal_of_its_own_disk(long incarnation, bool believes)
+    {
+        ScriptedMember member = new(isInitialMember: false, incarnation: incarnation);
+        member.ReceiveEntries(1, ScriptedMember.Members(1, 1, Configuration.Parse("voters=(1 2 3) incarnations=(1:11)")));
+        for (int ticks = 0; ticks < 20; ticks++)
+            member.Input(TickInput.Instance);
+
+        member.Input(new MembersHeardInput(ScriptedMember.Leader, new MemberNotice(default, new LogIndex(2), true, Bootstrap)));
+
+        Assert.Equal(believes ? RaftKvError.Removed : null, member.Driver.StopReason?.Error);
+    }
+
+    [Theory]
     [InlineData(2, true)]
     [InlineData(4, false)]
     public void A_removal_notice_that_is_outdated_or_uncommitted_is_ignored(long index, bool isCommitted)

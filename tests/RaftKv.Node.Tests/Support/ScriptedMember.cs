@@ -19,10 +19,10 @@ internal sealed class ScriptedMember : DrivenMember
     private readonly CommandApplier _applier;
     private readonly Queue<NodeInput> _responses = new();
 
-    public ScriptedMember(bool isInitialMember = true, bool isDistrusted = false)
+    public ScriptedMember(bool isInitialMember = true, bool isDistrusted = false, long incarnation = 0)
     {
         RaftRestore restored = new() { Configuration = isInitialMember ? Configuration.Of(1, 2, 3) : Configuration.Empty };
-        RaftCore core = new(new RaftOptions { Self = Self, Session = Session }, restored, new SplittableRandom(5));
+        RaftCore core = new(new RaftOptions { Self = Self, Session = Session, Incarnation = incarnation }, restored, new SplittableRandom(5));
         _applier = new CommandApplier(Machine, Self, Session, LogIndex.Zero);
         NodeDriverOptions options = new()
         {
@@ -30,6 +30,7 @@ internal sealed class ScriptedMember : DrivenMember
             AdmittedAt = isInitialMember ? LogIndex.Zero : null,
             Session = Session,
             IsDistrusted = isDistrusted,
+            Incarnation = incarnation,
             Host = Host,
         };
         Driver = new NodeDriver(options, core, this, this, this, this);

@@ -102,10 +102,12 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         if (state == _lastCheckedRaftState)
             return false;
         _lastCheckedRaftState = state;
-        if (core.Commit > LogIndex.Zero && core.ConfigurationAt(core.Commit).IsMember(_options.Self))
+        // A new disk replays the lists of an earlier one, and then that disk's removal.
+        if (core.Commit > LogIndex.Zero && core.ConfigurationAt(core.Commit) is var list && list.IsMember(_options.Self)
+            && list.Admits(_options.Self, _options.Incarnation))
         {
             _admittedAtIndex = core.Commit;
-            _admittingConfiguration = core.ConfigurationAt(core.Commit);
+            _admittingConfiguration = list;
             _isAdmittedWithThisDisk = RecordsDisk(context, core.Commit);
         }
         foreach (MembershipInput request in _pendingChanges)
