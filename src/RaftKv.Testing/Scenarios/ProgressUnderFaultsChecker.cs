@@ -31,7 +31,7 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
     private const long StoreBytesMax = 512 * 1024;
 
     // The extra file size allowed for an open view. It pins the state that it reads, the large values that are removed meanwhile, and all pages that
-    // are freed until it counts as long-running. A view stays open during the action "hold", while a backup waits for its target, or until a slow
+    // are freed until it counts as long-running. A view stays open during the action "hold", while a backup is saved, or until a slow
     // transfer is canceled after about two election timeouts.
     private const long OpenViewExtraFileBytesMax = 512 * 1024;
 
@@ -80,7 +80,7 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
     {
         if (action.StartsWith("hold ", StringComparison.Ordinal))
             _membersWithOpenView.Add(node.Id);
-        else if (action.StartsWith("backup target hangs ", StringComparison.Ordinal))
+        else if (action.StartsWith("backup ", StringComparison.Ordinal))
             _membersWithOpenView.UnionWith(_cluster.Nodes.Select(static member => member.Id));
     }
 
