@@ -64,7 +64,8 @@ internal sealed class ScriptedQueueClient(KeyValueStore member) : Interposed(mem
     {
         await foreach (WatchBatch batch in batches)
         {
-            await BeforeWatchBatch();
+            // Several watches may wait for one task, and a plain await would resume all but one on the thread pool.
+            await BeforeWatchBatch().InPlace();
             yield return batch;
         }
     }
