@@ -129,8 +129,12 @@ internal static class CoordinationRows
         }) with { IsLinear = true },
     ];
 
-    public static Task HoldLocksAsync(Bench b) =>
-        RepeatAsync(b.N, number => b.Store.Locks.AcquireAsync(Key(number, "locks/"), Exclusive).AsTask());
+    public static async Task HoldLocksAsync(Bench b)
+    {
+        await RepeatAsync(b.N, number => b.Store.Locks.AcquireAsync(Key(number, "locks/"), Exclusive).AsTask());
+        // Each holder soon begins to watch its key, which is no cost of a later call.
+        await SettleAsync(TimeSpan.FromSeconds(1));
+    }
 
     public static Task EnqueueAsync(Bench b, TimeSpan delay) =>
         b.WriteAsync(b.N, _ => b.Member.Queues.PrepareEnqueueAsync(Queue, Device.SampleJson, delay));
