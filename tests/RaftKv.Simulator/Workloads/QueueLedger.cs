@@ -30,9 +30,10 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
     public bool AreClocksCorrect => app.Monitor is { JumpedClocks: 0, ClockRatesAgree: true }
         && app.Cluster.Nodes.All(static node => node.Conditions.WallClockAheadMicros == 0);
 
-    /// <summary>Whether the stored reason for a failed attempt is a shutdown.</summary>
-    public static bool IsShutdown(string? reason) =>
-        reason is DeliveryAttemptRecord.ShutdownReason || reason?.StartsWith(nameof(OperationCanceledException), StringComparison.Ordinal) == true;
+    /// <summary>Whether the stored reason for a failed attempt is a shutdown. A cancellation that a decorator throws is an ordinary failure.</summary>
+    public static bool IsShutdown(string? reason) => reason is DeliveryAttemptRecord.ShutdownReason
+        || (reason?.StartsWith(nameof(OperationCanceledException), StringComparison.Ordinal) == true
+            && !reason.Contains("decorator", StringComparison.Ordinal));
 
     public Item Add(TimeSpan delay, int failures)
     {
@@ -51,7 +52,7 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
         // A reason proves that the previous attempt has given the item back, and has not merely lost it.
         if (!item.IsRetriedNow && long.TryParse(delivery.PreviousReason?.Split(' ')[^1], CultureInfo.InvariantCulture, out long failedAt))
             app.Require(HasPassed(failedAt, options.DelayAfterFailure(delivery.Attempt - 1)), $"Item {item.Number} is retried during its backoff.");
-        app.Require(!IsShutdown(delivery.PreviousReason), $"A shutdown counts as a failure of item {item.Number}.");
+        app.Require(!IsShutdown(delivery.PreviousReason), $"A shutdown counts as a failure of item {item.Number}: {delivery.PreviousReason}");
         // A replica that cannot take an attempt back before it ends looks like a crash, which delays the item.
         if (item is { IsRetriedNow: false, Shutdown: var (token, micros) } && token == item.Attempts.Keys[^1] && token < delivery.FencingToken)
         {
