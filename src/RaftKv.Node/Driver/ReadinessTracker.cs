@@ -21,6 +21,7 @@ internal sealed class ReadinessTracker(
     // Stays true once set, so that a serving member does not become unready because it is about to be promoted.
     private bool _hasEverHadIntendedRole;
     private string? _loggedStallReason;
+    private int _stalledTicks;
     private string _noLeaderReason = NoLeaderMessage;
 
     /// <summary>Why no leader can be elected, and the remedy. Null if no such reason is known.</summary>
@@ -64,7 +65,7 @@ internal sealed class ReadinessTracker(
         if (catchUpTracker.LeaderlessTicks == 0)
         {
             membership.WipedVoters.Clear();
-            (ElectionStallReason, _loggedStallReason, _noLeaderReason) = (null, null, NoLeaderMessage);
+            (ElectionStallReason, _loggedStallReason, _stalledTicks, _noLeaderReason) = (null, null, 0, NoLeaderMessage);
             return;
         }
         // With peer discovery, the reason includes the peers that the replica waits for.
@@ -75,7 +76,9 @@ internal sealed class ReadinessTracker(
             ?? DescribeForgottenGroup(membership.Configuration)
             ?? DescribeQuorumLoss()
             ?? DescribeFullLog();
-        if (ElectionStallReason is not null && ElectionStallReason != _loggedStallReason
+        // After a slow first election, the report that others have data can arrive just before their leader's first message.
+        _stalledTicks = ElectionStallReason is null ? 0 : Math.Min(_stalledTicks + 1, context.Options.ElectionTicks);
+        if (ElectionStallReason is not null && ElectionStallReason != _loggedStallReason && _stalledTicks == context.Options.ElectionTicks
             && catchUpTracker.LeaderlessTicks >= StallLogDelayElectionTimeouts * context.Options.ElectionTicks)
             context.Observer.Stalled(_loggedStallReason = ElectionStallReason);
     }

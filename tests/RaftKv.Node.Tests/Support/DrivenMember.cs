@@ -10,8 +10,8 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Tests.Support;
 
 /// <summary>
-/// The environment of a driver that a test runs by hand. Notifications are ignored. Unexpected calls that would change the log or the state machine
-/// fail the test.
+/// The environment of a driver that a test runs by hand. Most notifications are ignored. Unexpected calls that would change the log or the state
+/// machine fail the test.
 /// </summary>
 internal abstract class DrivenMember : ILogSink, IApplySink, ITransport, INodeObserver
 {
@@ -26,6 +26,9 @@ internal abstract class DrivenMember : ILogSink, IApplySink, ITransport, INodeOb
     protected virtual bool KeepsMessages => true;
 
     public bool HasPeerWithoutLeaseReads { get; init; }
+
+    /// <summary>The reported reasons why no leader can be elected.</summary>
+    public List<string> StallReasons { get; } = [];
 
     public abstract void Persist(Ready ready);
 
@@ -42,6 +45,8 @@ internal abstract class DrivenMember : ILogSink, IApplySink, ITransport, INodeOb
     public virtual ISnapshotSink? Receive(long fetch) => null;
 
     public virtual void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink) => throw Unexpected();
+
+    void INodeObserver.Stalled(string reason) => StallReasons.Add(reason);
 
     void ILogSink.Read(LogRange range) => throw Unexpected();
 
