@@ -30,7 +30,7 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
     public bool AreClocksCorrect => app.Monitor is { JumpedClocks: 0, ClockRatesAgree: true }
         && app.Cluster.Nodes.All(static node => node.Conditions.WallClockAheadMicros == 0);
 
-    /// <summary>Whether the stored reason for a failed attempt is a shutdown. A cancellation that a decorator throws is an ordinary failure.</summary>
+    /// <summary>Whether the stored reason for a failed attempt is a shutdown. A decorator's cancellation is an ordinary failure.</summary>
     public static bool IsShutdown(string? reason) => reason is DeliveryAttemptRecord.ShutdownReason
         || (reason?.StartsWith(nameof(OperationCanceledException), StringComparison.Ordinal) == true
             && !reason.Contains("decorator", StringComparison.Ordinal));
