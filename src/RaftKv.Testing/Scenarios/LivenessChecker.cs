@@ -255,9 +255,10 @@ internal sealed class LivenessChecker(
 
     // Whether a removed node can learn of its removal. It cannot if it never saw a committed entry: it assumes that the group was bootstrapped
     // without it, and waits to be added. A node whose state is newer than its removal also waits, because nothing on its disk shows that it was a
-    // member.
+    // member. So does a new disk whose log ends with the lists of an earlier disk: it may have been added again.
     private bool CanLearnOfRemoval(SimulatedNode node) => faultTracker.WasRemovalRequested(node.Id) && node.Driver!.Status.Commit > LogIndex.Zero
         && (!(faultTracker.HasLostDisk(node.Id) || node.InstalledSnapshotAsNonMember) || node.Driver!.Status.Configuration.IsMember(node.Id))
+        && node.Driver!.Status.Configuration.Admits(node.Id, node.DiskIncarnation)
         && node.Driver!.Status.Configuration.Members().Any(member => faultTracker.IsMember(member) && runner.Cluster.Node(member).IsWorking);
 
     private async Task ProbeAsync(SimulatedNode node, SortedSet<NodeId> respondingMembers, long deadlineMicros)

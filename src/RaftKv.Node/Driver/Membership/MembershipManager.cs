@@ -102,9 +102,9 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         if (state == _lastCheckedRaftState)
             return false;
         _lastCheckedRaftState = state;
-        // A new disk replays the lists of an earlier one, and then that disk's removal.
+        // A new disk replays the lists of an earlier one, and then that disk's removal. They count only once its log reaches its own admission.
         if (core.Commit > LogIndex.Zero && core.ConfigurationAt(core.Commit) is var list && list.IsMember(_options.Self)
-            && list.Admits(_options.Self, _options.Incarnation))
+            && (AdmitsThisDisk(list) || AdmitsThisDisk(Configuration)))
         {
             _admittedAtIndex = core.Commit;
             _admittingConfiguration = list;
@@ -218,6 +218,8 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
 
     private static bool RecordsDisk(DriverContext context, LogIndex index) =>
         context.Core.ConfigurationAt(index).IncarnationOf(context.Options.Self) == context.Options.Incarnation;
+
+    private bool AdmitsThisDisk(Configuration list) => list.IsMember(_options.Self) && list.Admits(_options.Self, _options.Incarnation);
 
     private bool IsChangeCommitted(MembershipInput request, RaftCore core) =>
         IsConfigurationCommitted(core.Commit) && request.Change.IsInEffect(Configuration, initialStatus.Formats.Max);
