@@ -144,8 +144,9 @@ public sealed class ImportCommandTests
         string before = await cluster.RunAsync(0, "list", "--values", "-o", "json");
         using InterruptedWriter output = new(() => cluster.Store.DeleteAsync(KeyRange.Prefix("k9")).AsTask().GetAwaiter().GetResult());
 
-        Assert.Equal(0, await cluster.RunAsync(output, ["list", "--values", "-o", "json"], CancellationToken.None));
+        int exitCode = await cluster.RunAsync(output, ["list", "--values", "-o", "json"], CancellationToken.None);
 
+        Assert.True(exitCode == 0, output.ToString().Split('}')[^1]);
         Assert.Equal(before, output.ToString().TrimEnd());
         Assert.Null(await cluster.Store.GetAsync("k999"));
         Assert.InRange(output.LongestWrite, 1, 2000);

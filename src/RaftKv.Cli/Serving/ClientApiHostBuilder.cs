@@ -58,6 +58,7 @@ internal static class ClientApiHostBuilder
         WebApplication app = builder.Build();
         store.Diagnostics.ServerNameOf = app.Services.GetRequiredService<EtcdMemberRegistry>().NameOf;
         GrpcFastPathMiddleware fastPath = app.Services.GetRequiredService<GrpcFastPathMiddleware>();
+        app.Use(ReusedStreamMiddleware.Create);
         app.Use(next => http => ClientPortBinder.ServesGrpc(http) ? fastPath.ServeAsync(http, next) : next(http)).UseRouting();
         portBinder.UseTrafficFilter(app);
         app.Use(app.Services.GetRequiredService<BrowserRequestPolicy>().ServeCorsAsync);

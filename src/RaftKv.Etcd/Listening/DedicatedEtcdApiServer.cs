@@ -66,8 +66,10 @@ internal sealed class DedicatedEtcdApiServer(IServiceProvider services, Action<I
     private RequestDelegate BuildPipeline()
     {
         IServiceProviderIsService serviceChecker = services.GetRequiredService<IServiceProviderIsService>();
-        IApplicationBuilder apiPipeline =
-            new ApplicationBuilder(services).Use(services.GetRequiredService<BrowserRequestPolicy>().ServeCorsAsync).UseRouting();
+        IApplicationBuilder apiPipeline = new ApplicationBuilder(services)
+            .Use(ReusedStreamMiddleware.Create)
+            .Use(services.GetRequiredService<BrowserRequestPolicy>().ServeCorsAsync)
+            .UseRouting();
         if (serviceChecker.IsService(typeof(IAuthenticationSchemeProvider)))
             apiPipeline.UseAuthentication();
         if (serviceChecker.IsService(typeof(IAuthorizationHandlerProvider)))
