@@ -527,7 +527,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     }
 
     /// <summary>Discards the history before a revision, on all members. The revision itself stays readable.</summary>
-    /// <exception cref="CompactedException">The history is already compacted up to this revision.</exception>
+    /// <exception cref="CompactedException">The history is already compacted up to this revision, for example by a history limit.</exception>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default) =>
         await _proposer.RunAsync(new CompactCommand(revision), cancellationToken).InPlace();

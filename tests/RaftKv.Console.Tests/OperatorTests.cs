@@ -104,7 +104,7 @@ public sealed class OperatorTests
         (HttpStatusCode first, _) = await host.PostAsync("api/compact", new { revision });
         (HttpStatusCode again, _) = await host.PostAsync("api/compact", new { revision = revision - 1 });
 
-        Assert.Equal((HttpStatusCode.OK, HttpStatusCode.Gone), (first, again));
+        Assert.Equal((HttpStatusCode.OK, HttpStatusCode.OK), (first, again));
         Assert.Equal(revision, host.Store.Status.CompactedRevision);
     }
 }

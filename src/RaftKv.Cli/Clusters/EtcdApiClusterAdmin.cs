@@ -129,7 +129,8 @@ internal sealed class EtcdApiClusterAdmin(string[] endpoints, EtcdCredentials cr
     public Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken) =>
         ClusterClient.DeleteAsync(range, null, cancellationToken).AsTask();
 
-    public Task CompactAsync(long revision, CancellationToken cancellationToken) => ClusterClient.CompactAsync(revision, cancellationToken).AsTask();
+    public Task CompactAsync(long revision, CancellationToken cancellationToken) =>
+        ClusterClient.EnsureCompactedAsync(revision, cancellationToken).AsTask();
 
     public async Task<string> StartErasureAsync(bool isForced, CancellationToken cancellationToken)
     {

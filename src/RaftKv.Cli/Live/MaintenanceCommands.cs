@@ -22,7 +22,8 @@ internal static class MaintenanceCommands
             output.RequireConfirmation(parsed.GetValue(yesOption),
                 $"All history before revision {oldestRevision} will be lost, and watches that are further behind will fail.");
             await cluster.CompactAsync(oldestRevision, cancellationToken).ConfigureAwait(false);
-            output.WriteJsonOrLines(format, new JsonObject { ["compacted"] = oldestRevision }, $"History is kept from revision {oldestRevision} on.");
+            output.WriteJsonOrLines(
+                format, new JsonObject { ["compacted"] = oldestRevision }, $"The history before revision {oldestRevision} is discarded.");
         });
     }
 

@@ -28,7 +28,10 @@ internal static class KeyCommandSteps
             (["delete", "", "--prefix", "--yes"], 1, "The key is empty. To delete all keys, run the command once for each key prefix."),
             (["delete", "a/1", "--yes"], 0, "Deleted 1 key at revision 6."),
             (["delete", "b", "--prefix", "-y", "-o", "json"], 0, """{"deleted":1,"revision":7}"""),
-            (["compact", "7", "--yes"], 0, "History is kept from revision 7 on."),
+            (["compact", "7", "--yes"], 0, "The history before revision 7 is discarded."),
+            (["compact", "7", "--yes", "-o", "json"], 0, """{"compacted":7}"""),
+            (["compact", "6", "--yes"], 0, "The history before revision 6 is discarded."),
+            (["compact", "8", "--yes"], 1, "Revision 8 does not exist yet: the store is at revision 7."),
             (["get", "a/1", "--revision=2"], 1, "Revision 2 has been compacted: history is kept from revision 7 on."),
             (["list", "--revision=8"], 1, "Revision 8 does not exist yet: the store is at revision 7."),
         ];
