@@ -89,6 +89,33 @@ public sealed class WorkToolTests
         Assert.Contains("no such queue", await RunAsync("queues list chnages", exitCode: 1), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Lists_of_jobs_and_partitions_are_marked_as_stale_without_a_quorum(bool usesEtcdApi)
+    {
+        Requires.Tls();
+        using TemporaryFolder folder = new(), otherFolder = new();
+        IPEndPoint[] peers = [.. FreePorts.Pick(2)];
+        Dictionary<string, string?> SettingsOf(int id) => new()
+        {
+            ["RaftKv:NodeId"] = $"{id}", ["RaftKv:Members:1"] = $"{peers[0]}", ["RaftKv:Members:2"] = $"{peers[1]}",
+            ["RaftKv:Listen"] = $"{peers[id - 1]}", ["RaftKv:SharedSecret"] = HttpCluster.Secret, ["RaftKv:RequestTimeout"] = TestHost.RequestTime,
+        };
+        await using TestHost host = TestHost.Build(folder, SettingsOf(1), static builder => builder.AddRaftKv());
+        await using TestHost other = TestHost.Build(otherFolder, SettingsOf(2), static builder => builder.AddRaftKv());
+        await Task.WhenAll(host.Host.StartAsync(), other.Host.StartAsync());
+        await host.Store.PutAsync("ready", "");
+        await using EtcdPort port = await EtcdPort.OpenAsync(host.Store, host.Log);
+        _cluster = usesEtcdApi ? [$"--endpoints={port.Url}"] : [$"--peers={peers[0]}", $"--secret={HttpCluster.Secret}"];
+        await Until.True(async () => await RunAsync("jobs list") == "No job is registered.\n", "the list is current");
+
+        await other.Store.DisposeAsync();
+
+        Assert.Contains("\nStale: ", await RunAsync("partitions list"), StringComparison.Ordinal);
+        Assert.True((bool)(await JsonAsync("jobs list"))["isStale"]!);
+    }
+
     private async Task InspectAsync()
     {
         await Until.True(async () => (await StuckAsync()).Length == 10, "the doctor finds all stuck work");

@@ -41,16 +41,21 @@ internal static class JobCommands
         async (cluster, parsed, format, cancellationToken) =>
         {
             OperatorRequest request = new(JobAndQueueAdminHandler.JobStatusOperation) { WorkPrefix = WorkPrefixOption.ValueIn(parsed) };
-            JobList list = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Jobs!;
-            if (format == "json" || list.Jobs.Count == 0)
-            {
-                output.WriteJsonOrLines(format, JsonSerializer.SerializeToNode(list, WorkJson.Default.JobList)!.AsObject(), "No job is registered.");
-                return;
-            }
-            output.WriteTable([.. list.Jobs.Select(ToTableRow)], Columns);
-            if (list.HasMore)
-                output.WriteEscapedLine("More jobs are not listed.");
+            WorkResponse response = await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false);
+            JobList list = response.Jobs!;
+            JsonNode json = JsonSerializer.SerializeToNode(list, WorkJson.Default.JobList)!;
+            WorkListWriter.Write(output, format, response, json, () => WriteJobs(output, list));
         });
+
+    private static void WriteJobs(CommandOutputWriter output, JobList list)
+    {
+        if (list.Jobs.Count == 0)
+            output.WriteEscapedLine("No job is registered.");
+        else
+            output.WriteTable([.. list.Jobs.Select(ToTableRow)], Columns);
+        if (list.HasMore)
+            output.WriteEscapedLine("More jobs are not listed.");
+    }
 
     private static JsonObject ToTableRow(JobStatus job) => new()
     {

@@ -40,17 +40,21 @@ internal static class PartitionCommands
         new Command("list", "show every set of partitions") { WorkPrefixOption.Create() },
         async (cluster, parsed, format, cancellationToken) =>
         {
-            PartitionSetList list = await ReadAsync(cluster, parsed, name: null, cancellationToken).ConfigureAwait(false);
-            if (format == "json" || list.Sets.Count == 0)
-            {
-                output.WriteJsonOrLines(
-                    format, JsonSerializer.SerializeToNode(list, WorkJson.Default.PartitionSetList)!.AsObject(), "No replica has partitions.");
-                return;
-            }
-            output.WriteTable([.. list.Sets.Select(ToTableRow)], SetColumns);
-            if (list.HasMore)
-                output.WriteEscapedLine("More sets are not listed.");
+            WorkResponse response = await ReadAsync(cluster, parsed, name: null, cancellationToken).ConfigureAwait(false);
+            PartitionSetList list = response.Partitions!;
+            JsonNode json = JsonSerializer.SerializeToNode(list, WorkJson.Default.PartitionSetList)!;
+            WorkListWriter.Write(output, format, response, json, () => WriteSets(output, list));
         });
+
+    private static void WriteSets(CommandOutputWriter output, PartitionSetList list)
+    {
+        if (list.Sets.Count == 0)
+            output.WriteEscapedLine("No replica has partitions.");
+        else
+            output.WriteTable([.. list.Sets.Select(ToTableRow)], SetColumns);
+        if (list.HasMore)
+            output.WriteEscapedLine("More sets are not listed.");
+    }
 
     private static Command CreateOwnersCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
@@ -58,28 +62,30 @@ internal static class PartitionCommands
         Command command = new("owners", "show each replica's partitions, and the failing ones") { nameArgument, WorkPrefixOption.Create() };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            string? name = parsed.GetValue(nameArgument);
-            PartitionSetStatus set = (await ReadAsync(cluster, parsed, name, cancellationToken).ConfigureAwait(false)).Sets[0];
-            if (format == "json" || set.Replicas.Count == 0)
-            {
-                output.WriteJsonOrLines(
-                    format, JsonSerializer.SerializeToNode(set, WorkJson.Default.PartitionSetStatus)!.AsObject(), "No replica has these partitions.");
-                return;
-            }
-            output.WriteTable([.. set.Replicas.Select(replica => ToTableRow(replica, set))], OwnerColumns);
-            if (set.Failing == 0)
-                return;
-            output.WriteEscapedLine($"Failing partitions: {set.Failing}");
-            output.WriteTable([.. set.Failures.Select(ToTableRow)], FailureColumns);
+            WorkResponse response = await ReadAsync(cluster, parsed, parsed.GetValue(nameArgument), cancellationToken).ConfigureAwait(false);
+            PartitionSetStatus set = response.Partitions!.Sets[0];
+            JsonNode json = JsonSerializer.SerializeToNode(set, WorkJson.Default.PartitionSetStatus)!;
+            WorkListWriter.Write(output, format, response, json, () => WriteOwners(output, set));
         });
     }
 
-    private static async Task<PartitionSetList> ReadAsync(
-        IClusterAdmin cluster, ParseResult parsed, string? name, CancellationToken cancellationToken)
+    private static void WriteOwners(CommandOutputWriter output, PartitionSetStatus set)
+    {
+        if (set.Replicas.Count == 0)
+            output.WriteEscapedLine("No replica has these partitions.");
+        else
+            output.WriteTable([.. set.Replicas.Select(replica => ToTableRow(replica, set))], OwnerColumns);
+        if (set.Failing == 0)
+            return;
+        output.WriteEscapedLine($"Failing partitions: {set.Failing}");
+        output.WriteTable([.. set.Failures.Select(ToTableRow)], FailureColumns);
+    }
+
+    private static Task<WorkResponse> ReadAsync(IClusterAdmin cluster, ParseResult parsed, string? name, CancellationToken cancellationToken)
     {
         OperatorRequest request =
             new(JobAndQueueAdminHandler.PartitionStatusOperation) { Name = name, WorkPrefix = WorkPrefixOption.ValueIn(parsed) };
-        return (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Partitions!;
+        return cluster.RunJobOrQueueOperationAsync(request, cancellationToken);
     }
 
     private static JsonObject ToTableRow(PartitionSetStatus set) => new()

@@ -27,9 +27,9 @@ internal static class QueueCommands
         new("retry", JobAndQueueAdminHandler.RetryItemOperation, "make a delayed, dead or running item ready now; a running handler is canceled"),
         new("retry-running", JobAndQueueAdminHandler.RetryRunningOperation, "cancel all running handlers, and make their items ready",
             "All running items of the queue start again, so their effects outside the store may be repeated."),
-        new("delete", JobAndQueueAdminHandler.DeleteItemOperation, "delete an item", "The item is deleted permanently."),
+        new("delete", JobAndQueueAdminHandler.DeleteItemOperation, "delete an item", "The item will be deleted permanently."),
         new("requeue", JobAndQueueAdminHandler.RequeueDeadLettersOperation, "requeue all dead letters",
-            "All dead letters of the queue are delivered again."),
+            "All dead letters of the queue will be delivered again."),
     ];
 
     public static Command Create(CommandOutputWriter output, Func<ClusterConnectionOptions> createOptions)

@@ -38,6 +38,8 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     private const int ConcurrentReadsMax = 16;
     private const int PreviewBytesMax = 1024;
 
+    private static readonly TimeSpan QuorumTimeout = TimeSpan.FromSeconds(2);
+
     private readonly JobAdministrator _jobAdministrator = new(store, clock, prefix.Jobs);
     private readonly PartitionAdministrator _partitionAdministrator = new(store, prefix.Partitions);
 
@@ -62,9 +64,18 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
         PartitionStatusOperation when request.Name is not null => new()
         {
             Partitions = new([await _partitionAdministrator.ReadAsync(RequireName(request), cancellationToken).ConfigureAwait(false)], false),
+            IsStale = await LacksQuorumAsync(prefix.Partitions, cancellationToken).ConfigureAwait(false),
         },
-        PartitionStatusOperation => new() { Partitions = await _partitionAdministrator.ListAsync(cancellationToken).ConfigureAwait(false) },
-        JobStatusOperation => new() { Jobs = await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false) },
+        PartitionStatusOperation => new()
+        {
+            Partitions = await _partitionAdministrator.ListAsync(cancellationToken).ConfigureAwait(false),
+            IsStale = await LacksQuorumAsync(prefix.Partitions, cancellationToken).ConfigureAwait(false),
+        },
+        JobStatusOperation => new()
+        {
+            Jobs = await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false),
+            IsStale = await LacksQuorumAsync(prefix.Jobs, cancellationToken).ConfigureAwait(false),
+        },
         QueueStatusOperation when request.Name is not null =>
             new() { Queues = new([await RequireKnownQueueAsync(RequireName(request), cancellationToken).ConfigureAwait(false)], false) },
         QueueStatusOperation => new() { Queues = await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false) },
@@ -142,6 +153,22 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
             Error = RaftKvError.FormatNotSpoken,
         },
     };
+
+    // Without a quorum no lease expires, so the keys of work that has stopped still say that it runs.
+    private async Task<bool> LacksQuorumAsync(string permittedKey, CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource timeout = new(QuorumTimeout, clock);
+        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+        try
+        {
+            await store.GetAsync(permittedKey, null, linkedSource.Token).ConfigureAwait(false);
+            return false;
+        }
+        catch (Exception failure) when (failure is RaftKvException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return true;
+        }
+    }
 
     // On a shared server, the list also has the queues of other users.
     private async Task<QueueSummary?> ReadIfPermittedAsync(string name, CancellationToken cancellationToken)

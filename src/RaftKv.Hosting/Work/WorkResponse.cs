@@ -14,6 +14,9 @@ internal sealed record WorkResponse
 
     public PartitionSetList? Partitions { get; init; }
 
+    /// <summary>Whether <see cref="Jobs"/> or <see cref="Partitions"/> come from a member that reaches no quorum.</summary>
+    public bool IsStale { get; init; }
+
     public QueueList? Queues { get; init; }
 
     public QueueItemListing? Items { get; init; }
