@@ -21,7 +21,7 @@ rm -rf "$output"
 export DOTNET_TieredPGO=0 DOTNET_EnableWriteXorExecute=0
 # The tool's package contains its libraries, so it needs their notices.
 dotnet build src/RaftKv.Cli --configuration Release -p:Lint=true "$@"
-eng/notices src/RaftKv.Cli/bin/Release/net10.0/RaftKv.Cli.deps.json >"$scratch/THIRD-PARTY-NOTICES.txt"
+eng/notices src/RaftKv.Cli/bin/Release/net11.0/RaftKv.Cli.deps.json >"$scratch/THIRD-PARTY-NOTICES.txt"
 dotnet pack --output "$output" -p:Lint=true -p:ToolNotices="$scratch/THIRD-PARTY-NOTICES.txt" "$@"
 
 own=$(dotnet msbuild src/RaftKv.Cli -getProperty:NETCoreSdkPortableRuntimeIdentifier)
@@ -33,7 +33,7 @@ for platform in linux-x64 linux-arm64 win-x64 osx-arm64; do
   mkdir "$scratch/$name"
   if [ "$platform" = win-x64 ]; then program=raftkv.exe; else program=raftkv; fi
   cp "$scratch/$platform/$program" LICENSE "$scratch/$name"
-  eng/notices "src/RaftKv.Cli/bin/Release/net10.0/$platform/RaftKv.Cli.deps.json" >"$scratch/$name/THIRD-PARTY-NOTICES.txt"
+  eng/notices "src/RaftKv.Cli/bin/Release/net11.0/$platform/RaftKv.Cli.deps.json" >"$scratch/$name/THIRD-PARTY-NOTICES.txt"
   if [ "$platform" = win-x64 ]; then
     (cd "$scratch" && zip -qr "$output/$name.zip" "$name")
   else

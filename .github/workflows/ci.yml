@@ -35,7 +35,7 @@ jobs:
     # .ci/run installs Debian 12's packages as root, and its tests create network namespaces and mount file systems. This image is Debian 12 with
     # npm, git, a C compiler and ICU.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --shm-size 2g
     steps:
       - uses: actions/checkout@v7

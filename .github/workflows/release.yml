@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 180
     # .ci/run and the smoke run on emulated platforms need root on Debian 12, and create network namespaces.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --shm-size 2g
     steps:
       # The packages are validated against the last release, which is built from the history.
@@ -29,7 +29,7 @@ jobs:
       - uses: actions/setup-dotnet@v6
         with:
           # The programs contain the SDK's runtime, so they need its latest patch. global.json would install the first.
-          dotnet-version: 10.0.x
+          dotnet-version: 11.0.x
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

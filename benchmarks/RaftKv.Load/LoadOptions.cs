@@ -78,18 +78,7 @@ internal sealed class LoadOptions(ParseResult parsed)
     public string? Release => Text("--release");
 
     /// <summary>The folder of the release's RaftKv.Hosting and the libraries below it, or null without a release.</summary>
-    public string? ReleaseLibraries
-    {
-        get
-        {
-            if (Release is not { } clone)
-                return null;
-            string folder = Path.Combine(clone, "src", "RaftKv.Hosting", "bin", new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name, "net10.0");
-            return File.Exists(Path.Combine(folder, "RaftKv.Hosting.dll"))
-                ? folder
-                : throw new FileNotFoundException($"{folder} has no RaftKv.Hosting.dll. Build that project in the release's clone.");
-        }
-    }
+    public string? ReleaseLibraries => Release is { } clone ? ReleaseClone.LibrariesOf(clone, "RaftKv.Hosting") : null;
 
     public string Directory => Text("--directory") ?? Path.GetTempPath();
 

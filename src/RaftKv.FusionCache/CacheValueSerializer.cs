@@ -66,12 +66,12 @@ internal sealed class CacheValueSerializer(IServiceProvider services)
 
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Where reflection is disabled, options without a resolver throw.")]
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Where reflection is disabled, options without a resolver throw.")]
-    private JsonTypeInfo ContractOf<T>()
+    private JsonTypeInfo<T> ContractOf<T>()
     {
         JsonSerializerOptions options = services.GetKeyedService<JsonSerializerOptions>(typeof(IHybridCacheSerializer<T>))
             ?? services.GetKeyedService<JsonSerializerOptions>(typeof(IHybridCacheSerializer<>)) ?? _defaultOptions;
         options.MakeReadOnly(populateMissingResolver: true);
-        return options.GetTypeInfo(typeof(T));
+        return options.GetTypeInfo<T>();
     }
 
     private static class Traits<T>

@@ -22,9 +22,6 @@ internal sealed class FusionHybridCacheAdapter(
 
     private readonly FactoryCallCoalescer _coalescer = new();
 
-    // Set only within the base class's async method, so neither the application nor its factory sees it.
-    private readonly AsyncLocal<TwoStepCacheFill?> _currentFill = new();
-
     public static FusionCacheOptions CreateOptions(Action<FusionCacheOptions>? configure)
     {
         // By default, FusionCache also notifies the other replicas when a factory has run. Without a second-level cache, the replicas would then
@@ -46,36 +43,41 @@ internal sealed class FusionHybridCacheAdapter(
         return options;
     }
 
-    // Must not be async, because an async method's caller does not see its change of an AsyncLocal.
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         string key, TState state, Func<TState, CancellationToken, ValueTask<T>> factory, HybridCacheEntryOptions? options = null,
-        IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
+        IEnumerable<string>? tags = null, CancellationToken cancellationToken = default) =>
+        GetOrCreateValueAsync(key, state, factory, options, entryContext: null, tags, cancellationToken);
+
+    // The base class would end a miss with SetAsync, which evicts the other replicas' copies.
+    public override ValueTask<T> GetOrCreateAsync<TState, T>(
+        string key, TState state, Func<TState, HybridCacheEntryContext, CancellationToken, ValueTask<T>> factory,
+        HybridCacheEntryOptions? options = null, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
     {
-        if (typeof(TState).DeclaringType != typeof(HybridCache))
-            return GetOrCreateValueAsync(key, state, factory, options, tags, cancellationToken);
-        TwoStepCacheFill fill = new(cache, key, tags);
-        ValueTask<T> valueTask = GetOrCreateValueAsync(key, (state, factory), fill.RunFactoryAsync, options, tags, cancellationToken);
-        _currentFill.Value = fill;
-        return valueTask;
+        HybridCacheEntryContext entryContext = new(options);
+        return GetOrCreateValueAsync(
+            key, (state, factory, entryContext), static (call, token) => call.factory(call.state, call.entryContext, token),
+            options, entryContext, tags, cancellationToken);
     }
 
     private ValueTask<T> GetOrCreateValueAsync<TState, T>(
         string key, TState state, Func<TState, CancellationToken, ValueTask<T>> factory, HybridCacheEntryOptions? options,
-        IEnumerable<string>? tags, CancellationToken cancellationToken) => CacheValueSerializer.IsImmutable<T>()
-            ? GetOrRunFactoryAsync(key, state, factory, options, tags, cancellationToken)
-            : GetOrCreateCopyAsync(key, state, factory, options, tags, cancellationToken);
+        HybridCacheEntryContext? entryContext, IEnumerable<string>? tags, CancellationToken cancellationToken) =>
+        CacheValueSerializer.IsImmutable<T>()
+            ? GetOrRunFactoryAsync(key, state, factory, options, entryContext, tags, cancellationToken)
+            : GetOrCreateCopyAsync(key, state, factory, options, entryContext, tags, cancellationToken);
 
     // The caller whose factory has run gets a copy too, because the factory may keep its result.
     private async ValueTask<T> GetOrCreateCopyAsync<TState, T>(
         string key, TState state, Func<TState, CancellationToken, ValueTask<T>> factory, HybridCacheEntryOptions? options,
-        IEnumerable<string>? tags, CancellationToken cancellationToken) => serializer.Thaw(await GetOrRunFactoryAsync(
+        HybridCacheEntryContext? entryContext, IEnumerable<string>? tags, CancellationToken cancellationToken) =>
+        serializer.Thaw(await GetOrRunFactoryAsync(
             key, (state, factory, serializer),
             static async (call, token) => call.serializer.Freeze(await call.factory(call.state, token).ConfigureAwait(false)),
-            options, tags, cancellationToken).ConfigureAwait(false));
+            options, entryContext, tags, cancellationToken).ConfigureAwait(false));
 
     private async ValueTask<T> GetOrRunFactoryAsync<TState, T>(
         string key, TState state, Func<TState, CancellationToken, ValueTask<T>> factory, HybridCacheEntryOptions? options,
-        IEnumerable<string>? tags, CancellationToken cancellationToken)
+        HybridCacheEntryContext? entryContext, IEnumerable<string>? tags, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         FactoryCallCoalescer.PendingGetOrCreateCall call = new(policy.FlagsOf(options));
@@ -123,7 +125,7 @@ internal sealed class FusionHybridCacheAdapter(
             if (!token.IsCancellationRequested)
                 _coalescer.ShareOutcome(key, call.Flags, factoryTask);
             T value = await factoryTask.ConfigureAwait(false);
-            policy.TryApplyOptions(context.Options, options, value);
+            policy.TryApplyOptions(context.Options, entryContext is null ? options : HybridCacheEntryPolicy.OptionsOf(entryContext), value);
             return value;
         }
 
@@ -134,18 +136,13 @@ internal sealed class FusionHybridCacheAdapter(
     public override async ValueTask SetAsync<T>(
         string key, T value, HybridCacheEntryOptions? options = null, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
     {
-        TwoStepCacheFill? fill = _currentFill.Value is { } current && current.Key == key ? current : null;
-        _currentFill.Value = null;
-        if (!policy.AcceptsKey<T>(key) || fill is { IsOutdated: true })
+        if (!policy.AcceptsKey<T>(key))
             return;
         bool fitsInCache = true;
         if (CacheValueSerializer.IsImmutable<T>())
             await SetLocallyAsync(value).ConfigureAwait(false);
         else
             await SetLocallyAsync(serializer.Freeze(value)).ConfigureAwait(false);
-        // A miss has changed no data, so the other replicas keep their copies.
-        if (fill is not null)
-            return;
         Task invalidationTask = cache.RemoveAsync(
             key, fitsInCache ? RemoveOnOtherReplicasOptions : RemoveOnAllReplicasOptions, CancellationToken.None).AsTask();
         await WaitForInvalidationAsync(invalidationTask, cancellationToken).ConfigureAwait(false);

@@ -25,6 +25,14 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
     public HybridCacheEntryFlags FlagsOf(HybridCacheEntryOptions? options) =>
         options?.Flags ?? _hybridOptions?.DefaultEntryOptions?.Flags ?? HybridCacheEntryFlags.None;
 
+    public static HybridCacheEntryOptions OptionsOf(HybridCacheEntryContext context) => new()
+    {
+        Expiration = context.Expiration,
+        LocalCacheExpiration = context.LocalCacheExpiration,
+        Flags = context.Flags,
+        LocalSize = context.LocalSize,
+    };
+
     public bool AcceptsKey<T>(string key) =>
         (!string.IsNullOrWhiteSpace(key) && !(key.Length > _hybridOptions?.MaximumKeyLength))
         || LogOnceAndRefuseCaching<T>("its key is empty or longer than MaximumKeyLength");
@@ -36,7 +44,8 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
         if ((LifetimeOf(options) ?? LifetimeOf(_hybridOptions?.DefaultEntryOptions)) is { } lifetime)
             (entryOptions.Duration, entryOptions.MemoryCacheDuration) = (lifetime, null);
         bool isLocalWriteDisabled = FlagsOf(options).HasFlag(HybridCacheEntryFlags.DisableLocalCacheWrite);
-        bool fitsSizeLimits = isLocalWriteDisabled || FitsSizeLimits(entryOptions, value);
+        bool fitsSizeLimits = isLocalWriteDisabled
+            || FitsSizeLimits(entryOptions, options?.LocalSize ?? _hybridOptions?.DefaultEntryOptions?.LocalSize, value);
         entryOptions.SkipMemoryCacheWrite |= isLocalWriteDisabled || !fitsSizeLimits;
         return fitsSizeLimits;
     }
@@ -47,9 +56,11 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
     [LoggerMessage(307, LogLevel.Warning, "HybridCache does not cache a value of type {Type}, because {Reason}")]
     private static partial void LogRefused(ILogger logger, Type type, string reason, Exception? cause);
 
-    private bool FitsSizeLimits<T>(FusionCacheEntryOptions entryOptions, T value)
+    private bool FitsSizeLimits<T>(FusionCacheEntryOptions entryOptions, long? localSize, T value)
     {
-        if (!hasSizeLimit && _hybridOptions is null)
+        entryOptions.Size = localSize ?? entryOptions.Size;
+        bool needsSize = hasSizeLimit && localSize is null;
+        if (!needsSize && _hybridOptions is null)
             return true;
         int size;
         try
@@ -59,10 +70,10 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
         catch (Exception failure)
         {
             // Serializers are application code, and can throw any exception. Cache the value anyway, unless a size limit requires its size.
-            return !hasSizeLimit
+            return !needsSize
                 || LogOnceAndRefuseCaching<T>("its size is needed for SizeLimit, but it cannot be serialized. Add a serializer for it", failure);
         }
-        entryOptions.Size = size;
+        entryOptions.Size = localSize ?? size;
         return !(size > _hybridOptions?.MaximumPayloadBytes)
             || LogOnceAndRefuseCaching<T>("it is larger than MaximumPayloadBytes");
     }

@@ -91,11 +91,6 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
             {
                 HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);
             }
-            catch (Exception) when (!stoppingToken.IsCancellationRequested)
-            {
-                gate.SetExitCodeIfFailureStopsHost();
-                throw;
-            }
             await PauseAsync().ConfigureAwait(false);
         }
 

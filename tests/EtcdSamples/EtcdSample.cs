@@ -9,7 +9,7 @@ namespace RaftKv.EtcdSamples;
 internal sealed class EtcdSample : IDisposable
 {
     private static readonly string Folder = Path.Combine(AppContext.BaseDirectory, "EtcdSamples");
-    private static readonly JsonElement All = JsonDocument.Parse(File.ReadAllText(Path.Combine(Folder, "expected.json"))).RootElement;
+    private static readonly JsonElement All = JsonElement.Parse(File.ReadAllText(Path.Combine(Folder, "expected.json")));
 
     private readonly TemporaryFolder _directory = new();
 

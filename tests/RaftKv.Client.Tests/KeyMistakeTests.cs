@@ -8,7 +8,7 @@ namespace RaftKv.Client.Tests;
 /// <summary>Calls that would act on other keys than the caller means, wherever the store is.</summary>
 public sealed class KeyMistakeTests(Homes homes)
 {
-    private static readonly JsonTypeInfo<int> IntType = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+    private static readonly JsonTypeInfo<int> IntType = JsonSerializerOptions.Default.GetTypeInfo<int>();
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
     public async Task Paging_by_the_text_of_binary_keys_fails_and_names_the_cause(Home home)

@@ -14,7 +14,7 @@ public sealed class LeaderRequirementTests
 {
     private static readonly KeyRange Keys = KeyRange.Prefix("k/");
     private static readonly WatchOptions Requiring = new() { RequiresLeader = true };
-    private static readonly JsonTypeInfo<int> Number = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+    private static readonly JsonTypeInfo<int> Number = JsonSerializerOptions.Default.GetTypeInfo<int>();
 
     [Theory]
     [InlineData(Role.Leader)]

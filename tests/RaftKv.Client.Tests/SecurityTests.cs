@@ -225,7 +225,7 @@ public sealed class SecurityTests
             await RefuseAsync("permission denied", async () => await guest.PutAsync($"c/{i}", "", month));
         Assert.InRange((await root.Leases.ListAsync()).Count, 1, 2);
         await guest.PutAsync("b/1", "", month);
-        await guest.UpdateAsync("b/shared", (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int)), static value => value + 1);
+        await guest.UpdateAsync("b/shared", JsonSerializerOptions.Default.GetTypeInfo<int>(), static value => value + 1);
         Assert.Equal(2, await guest.Counters.AddAsync("b/shared"));
         Assert.All((await guest.RangeAsync(KeyRange.Prefix("b/"))).Items, static pair => Assert.NotEqual(0, pair.Lease));
     }

@@ -16,7 +16,7 @@ namespace RaftKv.Client.Tests;
 [Long]
 public sealed class SharedServerTests
 {
-    private static readonly JsonTypeInfo<int> Number = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+    private static readonly JsonTypeInfo<int> Number = JsonSerializerOptions.Default.GetTypeInfo<int>();
 
     [Theory]
     [InlineData("direct")]

@@ -16,7 +16,7 @@ public sealed class TimeToLiveTests(Homes homes)
     public async Task Every_put_API_gives_each_key_its_own_TTL(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
-        JsonTypeInfo<int> number = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+        JsonTypeInfo<int> number = JsonSerializerOptions.Default.GetTypeInfo<int>();
         static PutOptions Hours(int hours) => new() { TimeToLive = hours * Hour };
         Transaction inner = Transaction.When(Compare.Version("ttl/none").Greater(0))
             .Then(Operation.Put("ttl/never", "", Hours(9))).Else(Operation.Get("ttl/1"), Operation.Put("ttl/3", "", Hours(3)));

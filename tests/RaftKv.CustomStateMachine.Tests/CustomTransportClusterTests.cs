@@ -156,8 +156,9 @@ public sealed class CustomTransportClusterTests
                 KeyValueStore leader = cluster[(int)(await cluster[1].WaitForLeaderAsync()).Value];
                 await leader.ReadBarrierAsync();
                 cluster.LosesMessages = true;
-                Task<long> read = leader.ReadBarrierAsync().AsTask();
-                bool isServed = await Task.WhenAny(read, Task.Delay(TimeSpan.FromMilliseconds(50), TimeProvider.System)) == read;
+                Task read = leader.ReadBarrierAsync().AsTask();
+                await read.WaitAsync(TimeSpan.FromMilliseconds(50), TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                bool isServed = read.IsCompleted;
                 cluster.LosesMessages = false;
                 await read;
                 return isServed;

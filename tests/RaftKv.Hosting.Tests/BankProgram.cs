@@ -43,7 +43,7 @@ internal static partial class BankProgram
         {
           "runtimeOptions": {
             "rollForward": "Major",
-            "framework": { "name": "Microsoft.AspNetCore.App", "version": "10.0.0" },
+            "framework": { "name": "Microsoft.AspNetCore.App", "version": "11.0.0" },
             "configProperties": { "System.Globalization.Invariant": true, "System.Runtime.TieredPGO": false }
           }
         }

@@ -37,7 +37,7 @@ public sealed partial class OperationsTests
         await File.WriteAllTextAsync(Path.Combine(project, "Shop.csproj"), $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup><RollForward>Major</RollForward></PropertyGroup>
-              <PropertyGroup><TargetFramework>net10.0</TargetFramework><ImplicitUsings>enable</ImplicitUsings></PropertyGroup>
+              <PropertyGroup><TargetFramework>net11.0</TargetFramework><ImplicitUsings>enable</ImplicitUsings></PropertyGroup>
               <ItemGroup><PackageReference Include="RaftKv.Hosting" Version="{await PackageFeed.VersionAsync()}" /></ItemGroup>
             </Project>
             """, Cancel);

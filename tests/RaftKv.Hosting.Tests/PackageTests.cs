@@ -16,7 +16,7 @@ public sealed partial class PackageTests
         using ZipArchive package = ZipFile.OpenRead(file);
         string[] names = [.. package.Entries.Select(entry => entry.FullName)];
         Assert.Contains("icon.png", names);
-        Assert.Contains("lib/net10.0/RaftKv.Hosting.xml", names);
+        Assert.Contains("lib/net11.0/RaftKv.Hosting.xml", names);
         Assert.Contains($"url=\"{PackageFeed.Address}.git\"", Read(package, "RaftKv.Hosting.nuspec"), StringComparison.Ordinal);
         string[] links = [.. Link().Matches(Read(package, "README.md")).Select(link => link.Groups[1].Value)];
         Assert.Contains(links, link => link.StartsWith(PackageFeed.Address + "/blob/", StringComparison.Ordinal));

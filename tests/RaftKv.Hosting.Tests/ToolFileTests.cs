@@ -9,7 +9,7 @@ namespace RaftKv.Hosting.Tests;
 /// <summary>The files that <c>raftkv</c> reads values from, and writes values and snapshots to.</summary>
 public sealed class ToolFileTests
 {
-    private static readonly JsonTypeInfo<Order> OrderType = (JsonTypeInfo<Order>)JsonSerializerOptions.Default.GetTypeInfo(typeof(Order));
+    private static readonly JsonTypeInfo<Order> OrderType = JsonSerializerOptions.Default.GetTypeInfo<Order>();
 
     [Long]
     [Fact]

@@ -21,7 +21,7 @@ public sealed class ValueDisclosureTests
 {
     private const string Marker = "hunter2";
 
-    private static readonly JsonTypeInfo<Stock> StockType = (JsonTypeInfo<Stock>)JsonSerializerOptions.Default.GetTypeInfo(typeof(Stock));
+    private static readonly JsonTypeInfo<Stock> StockType = JsonSerializerOptions.Default.GetTypeInfo<Stock>();
 
     // The serializer quotes an invalid literal in its message, and the names of properties in its path.
     [Theory]

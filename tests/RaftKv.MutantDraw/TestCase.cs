@@ -14,7 +14,7 @@ internal sealed record TestCase(string Name, Action Run)
     {
         string[] folders = [$"{Draw.Folder}/src/{project}", $"tests/{project}.Tests"];
         AssemblyLoadContext.Default.Resolving += (context, name) => folders
-            .Select(folder => Path.GetFullPath($"{folder}/bin/Debug/net10.0/{name.Name}.dll"))
+            .Select(folder => Path.GetFullPath($"{folder}/bin/Debug/net11.0/{name.Name}.dll"))
             .Where(File.Exists).Select(context.LoadFromAssemblyPath).FirstOrDefault();
         Assembly tests = Assembly.Load(project + ".Tests");
         if (project == "RaftKv.Storage")

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 
 // Each test has several servers.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+[assembly: Xunit.v3.Parallelization(Mode = Xunit.Sdk.ParallelMode.None)]
 
 namespace RaftKv.Tests.Network;
 

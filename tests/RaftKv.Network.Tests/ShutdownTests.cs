@@ -36,7 +36,7 @@ public sealed class ShutdownTests
         Pod[] learners = await deployment.StartAsync(deployment.AddHosts(2));
         Array.ForEach(learners, static learner => learner.Process.Freeze());
         Task stopping = deployment.StopAsync(voters[..2]);
-        await Task.WhenAny(stopping, Task.Delay(TimeSpan.FromSeconds(2.5), TimeProvider.System));
+        await stopping.WaitAsync(TimeSpan.FromSeconds(2.5), TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Array.ForEach(learners, static learner => learner.Process.Thaw());
         await stopping;
         return [voters[2], .. learners];

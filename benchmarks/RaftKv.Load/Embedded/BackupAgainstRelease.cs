@@ -1,4 +1,3 @@
-using System.Reflection;
 using RaftKv.Released;
 using RaftKv.Transactions;
 
@@ -38,8 +37,7 @@ internal sealed class BackupAgainstRelease : IMeasurement
 
     private static async Task<Figure[]> TimesAsync(string clone, string directory, int megabytes, int rate)
     {
-        string configuration = typeof(FullBackups).Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
-        LibraryContext release = new(Path.Combine(clone, "src", "RaftKv", "bin", configuration, "net10.0"));
+        LibraryContext release = new(ReleaseClone.LibrariesOf(clone, "RaftKv"));
         (int keys, string old, string today) = (FullBackups.KeysIn(megabytes), Path.Combine(directory, "release"), Path.Combine(directory, "today"));
         (double saved, double plain, double saving) = await FullBackups.SaveAsync(today, keys, rate, SecondsBefore);
         double restored = await FullBackups.RestoreAsync(today, keys, isBySetting: true);

@@ -141,8 +141,11 @@ internal sealed class CompactionSweep : IMeasurement
         long compactedRevision = cluster.Leader.Status.CompactedRevision;
         long sweptRevision = compactedRevision;
         long backlogMax = 0;
-        while (await Task.WhenAny(callers, Task.Delay(TimeSpan.FromSeconds(1))) != callers)
+        while (true)
         {
+            await callers.WaitAsync(TimeSpan.FromSeconds(1)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (callers.IsCompleted)
+                break;
             if (HasSwept(cluster, compactedRevision))
                 sweptRevision = compactedRevision;
             long revision = cluster.Leader.Status.Revision;

@@ -1,4 +1,3 @@
-using System.Reflection;
 using RaftKv.Objects;
 using RaftKv.Released;
 using static RaftKv.Load.Embedded.TypedCommands;
@@ -25,12 +24,11 @@ internal sealed class ObjectsAgainstRelease : IMeasurement
     {
         if (options.Release is not { } clone)
             return [Figure.Failure(Name, "--release does not name a built clone of a release")];
-        string configuration = typeof(Bank).Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
         Readings today = new("today"), released = new("the release");
         (Readings Readings, LibraryContext Libraries)[] sides =
         [
             (today, new LibraryContext(AppContext.BaseDirectory)),
-            (released, new LibraryContext(Path.Combine(clone, "src", "RaftKv", "bin", configuration, "net10.0"))),
+            (released, new LibraryContext(ReleaseClone.LibrariesOf(clone, "RaftKv"))),
         ];
         foreach (int callers in options.ClientsOr(1000, 100, 1))
         {

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Reflection;
 using RaftKv.Released;
 
 namespace RaftKv.Load.Embedded;
@@ -49,8 +48,7 @@ internal sealed class RestoreAgainstRelease : IMeasurement
     {
         if (options.Release is not { } clone)
             return [Figure.Failure(Name, "--release does not name a built clone of a release")];
-        string configuration = GetType().Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
-        LibraryContext release = new(Path.Combine(clone, "src", "RaftKv", "bin", configuration, "net10.0"));
+        LibraryContext release = new(ReleaseClone.LibrariesOf(clone, "RaftKv"));
         ConcurrentDictionary<string, byte[]> files = [];
         int count = options.Keys ?? FilesPerDay;
         long revision = await release.Call<Task<long>>(GetType(), nameof(SaveAsync), files, Path.Combine(directory, "saved"), count, options.Size);

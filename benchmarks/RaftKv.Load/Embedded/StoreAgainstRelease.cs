@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Reflection;
 using System.Text;
 using RaftKv.Released;
 
@@ -39,8 +38,7 @@ internal sealed class StoreAgainstRelease : IMeasurement
         if (options.Release is not { } clone)
             return [Figure.Failure(Name, "it needs a built clone of a release: name it with --release")];
         Type type = typeof(StoreAgainstRelease);
-        string configuration = type.Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
-        LibraryContext release = new(Path.Combine(clone, "src", "RaftKv", "bin", configuration, "net10.0"));
+        LibraryContext release = new(ReleaseClone.LibrariesOf(clone, "RaftKv"));
         Readings[] readings = [new("this build"), new("release")];
         for (int run = 0; run < WarmUps; run++)
             await CompareAsync(release, directory, Values(Sizes[1], isJson: true), isCached: run == 0);

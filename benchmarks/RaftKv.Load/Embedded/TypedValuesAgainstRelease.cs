@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
 using System.Text.Json.Serialization;
 using RaftKv.Released;
 
@@ -24,8 +23,7 @@ internal sealed partial class TypedValuesAgainstRelease : IMeasurement
     {
         if (options.Release is not { } clone)
             return [Figure.Failure(Name, "it needs a built clone of a release: name it with --release")];
-        string configuration = GetType().Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
-        LibraryContext release = new(Path.Combine(clone, "src", "RaftKv", "bin", configuration, "net10.0"));
+        LibraryContext release = new(ReleaseClone.LibrariesOf(clone, "RaftKv"));
         Readings[] readings = [new("this build"), new("release")];
         await CompareAsync(size: 1000);
         foreach (int size in options.SizesOr([100, 100_000]).SelectMany(size => Enumerable.Repeat(size, options.Runs)))

@@ -106,7 +106,7 @@ internal sealed class OverloadDriver(Deployment replicas, ServerCluster? servers
         long peak = 0;
         do
         {
-            await Task.WhenAny(until, Task.Delay(200));
+            await until.WaitAsync(TimeSpan.FromMilliseconds(200)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             peak = Math.Max(peak, Math.Max(replicas.ResidentBytesMax, servers?.Members.Max(static member => member.ResidentBytes) ?? 0));
         }
         while (!until.IsCompleted);

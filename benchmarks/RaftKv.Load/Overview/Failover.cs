@@ -90,7 +90,7 @@ internal sealed class Failover : IMeasurement
             if (Stopwatch.GetElapsedTime(start) > WaitLimit)
                 throw new TimeoutException($"No put succeeded within {WaitLimit}.");
             _ = AttemptAsync();
-            await Task.WhenAny(written.Task, Task.Delay(AttemptInterval));
+            await ((Task)written.Task.WaitAsync(AttemptInterval)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         return await written.Task;
 

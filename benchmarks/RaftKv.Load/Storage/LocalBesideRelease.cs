@@ -1,4 +1,3 @@
-using System.Reflection;
 using RaftKv.Load.Storage.Peers;
 using RaftKv.Released;
 
@@ -19,10 +18,9 @@ internal sealed class LocalBesideRelease : IMeasurement
 
     public Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
-        string configuration = GetType().Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
-        string folder = Path.Join(options.Release, "src", "RaftKv.Storage", "bin", configuration, "net10.0");
-        if (options.Release is null || !File.Exists(Path.Join(folder, "RaftKv.Storage.dll")))
+        if (options.Release is not { } clone)
             return Task.FromResult<IReadOnlyList<Figure>>([Figure.Failure(Name, "--release does not name a built clone of a release")]);
+        string folder = ReleaseClone.LibrariesOf(clone, "RaftKv.Storage");
         (Readings Readings, LibraryContext Library)[] sides = [(new("this build"), new(AppContext.BaseDirectory)), (new("release"), new(folder))];
         foreach ((_, LibraryContext library) in sides)
             MeasureWith(library, keys: 50_000);

@@ -32,7 +32,7 @@ internal static class NodeHost
             await app.StartAsync(stopping.Token);
             IFeatureCollection server = app.Services.GetRequiredService<IServer>().Features;
             string address = server.GetRequiredFeature<IServerAddressesFeature>().Addresses.First();
-            await Console.Out.WriteLineAsync(ReadyPrefix + address);
+            await Console.Out.WriteLineAsync(ReadyPrefix + address, CancellationToken.None);
             return await UntilStoppedAsync(app, store, stopping.Token);
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
@@ -41,7 +41,7 @@ internal static class NodeHost
         }
         catch (Exception refusal) when (refusal is RaftKvException or StorageException or IOException or UnauthorizedAccessException)
         {
-            await Console.Error.WriteLineAsync(OneLine(refusal));
+            await Console.Error.WriteLineAsync(OneLine(refusal), CancellationToken.None);
             return ExitCodes.Failed;
         }
     }
@@ -55,7 +55,7 @@ internal static class NodeHost
         }
         catch (RaftKvException fault)
         {
-            await Console.Error.WriteLineAsync(OneLine(fault));
+            await Console.Error.WriteLineAsync(OneLine(fault), CancellationToken.None);
             return ExitCodes.Failed;
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)

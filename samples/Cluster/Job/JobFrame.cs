@@ -19,13 +19,13 @@ internal static class JobFrame
         {
             // Ctrl+C also reaches the node processes, so one may exit first and cause an IOException.
             tidy = true;
-            await Console.Error.WriteLineAsync("Interrupted; the node processes were stopped.");
+            await Console.Error.WriteLineAsync("Interrupted; the node processes were stopped.", CancellationToken.None);
             return ExitCodes.Interrupted;
         }
         catch (Exception failure) when (failure is IOException or HttpRequestException or ControlException
             or TimeoutException or UnauthorizedAccessException)
         {
-            await Console.Error.WriteLineAsync(failure.Message.ReplaceLineEndings(" "));
+            await Console.Error.WriteLineAsync(failure.Message.ReplaceLineEndings(" "), CancellationToken.None);
             return ExitCodes.Failed;
         }
         finally
@@ -33,7 +33,7 @@ internal static class JobFrame
             if (tidy && options.DataDirectory is null)
                 Directory.Delete(root, recursive: true);
             else
-                await Console.Error.WriteLineAsync($"The data directories were kept in {root}.");
+                await Console.Error.WriteLineAsync($"The data directories were kept in {root}.", CancellationToken.None);
         }
     }
 }

@@ -41,7 +41,7 @@ internal static class WaitCommand
         }
         catch (OperationCanceledException) when (deadline.IsCancellationRequested)
         {
-            await Console.Error.WriteLineAsync($"Timed out: {missing}");
+            await Console.Error.WriteLineAsync($"Timed out: {missing}", CancellationToken.None);
             return ExitCodes.Failed;
         }
         finally

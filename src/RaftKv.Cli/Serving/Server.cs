@@ -162,7 +162,10 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
     private async Task ReportWhenReadyAsync(KeyValueStore store, Task shutdownRequested)
     {
         while (!store.Status.IsReady && !shutdownRequested.IsCompleted)
-            await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System), shutdownRequested).ConfigureAwait(false);
+        {
+            await shutdownRequested.WaitAsync(TimeSpan.FromMilliseconds(20), TimeProvider.System)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
         if (!shutdownRequested.IsCompleted)
             ReportReady(store);
     }

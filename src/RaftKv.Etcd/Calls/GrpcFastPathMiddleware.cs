@@ -103,7 +103,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
         if (readResult.IsCompleted && body.Length == ReadLengthIfSmallMessage(body) && !deadline.HasPassed
             && handler(http, body, deadline) is { } callTask)
             return callTask;
-        // Since .NET 10, this also resets the examined position, so the next read does not wait for more data.
+        // This also resets the examined position, so the next read does not wait for more data.
         http.Request.BodyReader.AdvanceTo(body.Start);
         using (deadline)
             return deadline.TryUpdateTimeoutHeader() ? next(http) : Task.CompletedTask;

@@ -51,11 +51,6 @@ internal sealed class NodeLeaderJobService(
         {
             // The node has stopped, which MemberLifetimeService reports.
         }
-        catch (Exception)
-        {
-            gate.SetExitCodeIfFailureStopsHost();
-            throw;
-        }
     }
 
     private async Task RunWithRetriesAsync(RaftNode node, Term term, CancellationToken ended, CancellationToken stopping)

@@ -53,13 +53,6 @@ internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, Canc
         return !IsSuspended;
     }
 
-    /// <summary>Call it before a service throws. The host would exit with 0, and a process supervisor would then not restart it.</summary>
-    public void SetExitCodeIfFailureStopsHost()
-    {
-        if (FailureStopsHost && !StoppingToken.IsCancellationRequested && Environment.ExitCode == 0)
-            Environment.ExitCode = 1;
-    }
-
     /// <summary>Reads the top-level setting. It also covers clients and keyed stores, so that a restore drill cannot miss one.</summary>
     public static bool IsSuspendedInConfiguration(IServiceProvider provider) =>
         FindSection(provider)?[SuspendSettingName] is { Length: > 0 } text && SettingValueParser.ParseBool(text) == true;

@@ -121,7 +121,7 @@ internal sealed class MemberLifetimeService(
                 if (failure.Message != loggedMessage)
                     member.LogRetry(logger, failure);
                 loggedMessage = failure.Message;
-                await Task.WhenAny(Task.Delay(RetryDelay, options.TimeProvider), member.Completion).ConfigureAwait(false);
+                await member.Completion.WaitAsync(RetryDelay, options.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
             catch (RaftKvException failure)
             {

@@ -95,7 +95,7 @@ internal sealed class AuditTargetBuilder
                 return escapedText.Append("\\...").ToString();
             if (Rune.DecodeFromUtf8(text[offset..], out Rune rune, out length) == OperationStatus.Done && IsVisible(rune))
             {
-                escapedText.Append(rune.Value is '"' or '\\' ? "\\" : "").Append(rune.ToString());
+                escapedText.Append(rune.Value is '"' or '\\' ? "\\" : "").Append(rune);
                 continue;
             }
             foreach (byte utf8Byte in text.Slice(offset, length))

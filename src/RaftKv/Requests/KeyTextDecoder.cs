@@ -19,7 +19,7 @@ internal static class KeyTextDecoder
         while (!key.IsEmpty)
         {
             bool isText = Rune.DecodeFromUtf8(key, out Rune rune, out int length) == OperationStatus.Done;
-            _ = isText ? text.Append(rune.ToString()) : text.Append(CultureInfo.InvariantCulture, $"{EscapePrefix}{key[0]:X2}");
+            _ = isText ? text.Append(rune) : text.Append(CultureInfo.InvariantCulture, $"{EscapePrefix}{key[0]:X2}");
             key = key[(isText ? length : 1)..];
         }
         return text.ToString();

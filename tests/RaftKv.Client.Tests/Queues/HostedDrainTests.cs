@@ -13,7 +13,7 @@ public sealed class HostedDrainTests(Homes homes)
 {
     private const int Items = 120;
 
-    private static readonly JsonTypeInfo<int> Number = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+    private static readonly JsonTypeInfo<int> Number = JsonSerializerOptions.Default.GetTypeInfo<int>();
 
     [Long]
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]

@@ -19,7 +19,7 @@ public sealed class SharedServerWorkTests
 {
     private const Permission.Types.Type Both = Permission.Types.Type.Readwrite;
 
-    private static readonly JsonTypeInfo<int> Number = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+    private static readonly JsonTypeInfo<int> Number = JsonSerializerOptions.Default.GetTypeInfo<int>();
 
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
     public async Task The_documented_permissions_suffice_for_a_queue_and_for_the_tool(Home home)

@@ -15,7 +15,7 @@ public sealed class CasingTests(Homes homes)
 
     private static JsonTypeInfo<Sale> Type => ShopJson.Default.Sale;
 
-    private static JsonTypeInfo<Sale> Strict { get; } = (JsonTypeInfo<Sale>)JsonSerializerOptions.Strict.GetTypeInfo(typeof(Sale));
+    private static JsonTypeInfo<Sale> Strict { get; } = JsonSerializerOptions.Strict.GetTypeInfo<Sale>();
 
     [Theory, InlineData(Home.Embedded), InlineData(Home.Server)]
     public async Task Every_typed_read_finds_members_in_another_casing(Home home)

@@ -115,7 +115,7 @@ public sealed class NewerMemberTests(Homes homes)
     public Task A_policy_for_dictionary_keys_does_not_concern_extension_data()
     {
         JsonSerializerOptions options = new(LossJson.Default.Options) { DictionaryKeyPolicy = JsonNamingPolicy.CamelCase };
-        JsonTypeInfo<Extensible> type = (JsonTypeInfo<Extensible>)options.GetTypeInfo(typeof(Extensible));
+        JsonTypeInfo<Extensible> type = options.GetTypeInfo<Extensible>();
 
         return AssertUpdateAsync(type, "{'Name':'a','Email':'e'}", old => old, "{'Name':'a','Email':'e'}");
     }
@@ -128,7 +128,7 @@ public sealed class NewerMemberTests(Homes homes)
     public async Task An_update_with_preserved_references_throws_only_if_there_are_unknown_members()
     {
         JsonSerializerOptions options = new(ShopJson.Default.Options) { ReferenceHandler = ReferenceHandler.Preserve };
-        JsonTypeInfo<Address> type = (JsonTypeInfo<Address>)options.GetTypeInfo(typeof(Address));
+        JsonTypeInfo<Address> type = options.GetTypeInfo<Address>();
 
         await AssertUpdateAsync(type, "{'City':'a'}", _ => new("b"), "{'$id':'1','City':'b'}");
         await AssertUpdateAsync(type, "{'City':'a','Zip':1}", _ => new("b"), expected: null);

@@ -30,7 +30,8 @@ public sealed class DeploymentTests
                 {
                     await BuyAsync(user, (replica + 1 + (turn % 2)) % Replicas);
                     // Paces the load, so that it leaves CPU time for other tests.
-                    await Task.WhenAny(replacement, Task.Delay(TimeSpan.FromMilliseconds(250), TimeProvider.System));
+                    await replacement.WaitAsync(TimeSpan.FromMilliseconds(250), TimeProvider.System)
+                        .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 }
                 await BuyAsync(user, replica);
             }));

@@ -36,5 +36,5 @@ internal static class QueueReplicas
             await member.SettleAsync();
     }
 
-    public static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)JsonSerializerOptions.Default.GetTypeInfo(typeof(T));
+    public static JsonTypeInfo<T> TypeOf<T>() => JsonSerializerOptions.Default.GetTypeInfo<T>();
 }

@@ -139,7 +139,7 @@ public sealed class SpellingTests
         isRefused,
         new StoreOptionsConverter(
             new RaftKvOptions { NodeId = 1, Members = members, AllowsUnauthenticatedMembers = true }, Path.GetFullPath("/absent"), "host")
-            .FindErrors().Any());
+            .FindErrors().Count > 0);
 
     // Messages about a value's range, a missing file or other settings are not this test's subject.
     private static string? Check(Setting setting, string source, string[] spelling)

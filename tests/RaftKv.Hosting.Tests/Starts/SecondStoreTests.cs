@@ -140,7 +140,7 @@ public sealed class SecondStoreTests : IDisposable
         string program = Directory.CreateDirectory(Path.Combine(project, "bin", "Debug")).FullName;
         string elsewhere = Directory.CreateDirectory(Path.Combine(_folder.Path, "elsewhere")).FullName;
         await File.WriteAllTextAsync(Path.Combine(project, "Shop.csproj"), "");
-        foreach (string file in Directory.GetFiles(Path.Combine(AppContext.BaseDirectory, "NextHostApp")))
+        foreach (string file in Directory.GetFiles(Path.Combine(AppContext.BaseDirectory, "FailingApp")))
             File.Copy(file, Path.Combine(program, Path.GetFileName(file)));
 
         await RequireRefusalAsync(elsewhere, "working directory");
@@ -151,7 +151,7 @@ public sealed class SecondStoreTests : IDisposable
 
         Task<(int ExitCode, string Output)> RunAsync(string workingDirectory, params string[] arguments) => Programs.RunAsync(
             new ProcessStartInfo("dotnet") { WorkingDirectory = workingDirectory },
-            [Path.Combine(program, "RaftKv.NextHostApp.dll"), "--RaftNode:ClusterId=raftnode", "--RaftNode:LogSegmentBytes=65536", .. arguments]);
+            [Path.Combine(program, "RaftKv.FailingApp.dll"), "--RaftNode:ClusterId=raftnode", "--RaftNode:LogSegmentBytes=65536", .. arguments]);
 
         async Task RequireRefusalAsync(string workingDirectory, string text, params string[] arguments)
         {

@@ -1,6 +1,6 @@
 namespace RaftKv.Integrations.Tests.Caching;
 
-/// <summary>An application that uses version 11 of Microsoft's package, whose base class ends a miss with <c>SetAsync</c>.</summary>
+/// <summary>An application whose factories take a <c>HybridCacheEntryContext</c>. By default, such a miss ends with <c>SetAsync</c>.</summary>
 public sealed class EntryContextTests
 {
     private const string Program = """
@@ -75,14 +75,13 @@ public sealed class EntryContextTests
         await File.WriteAllTextAsync(Path.Combine(project, "App.csproj"), $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
-                <TargetFramework>net10.0</TargetFramework>
+                <TargetFramework>net11.0</TargetFramework>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <InvariantGlobalization>true</InvariantGlobalization>
                 <NuGetAudit>false</NuGetAudit>
               </PropertyGroup>
               <ItemGroup>
                 <PackageReference Include="RaftKv.FusionCache" Version="{await PackageFeed.VersionAsync()}" />
-                <PackageReference Include="Microsoft.Extensions.Caching.Hybrid" Version="11.0.1" />
               </ItemGroup>
             </Project>
             """);

@@ -69,6 +69,36 @@ public abstract class HybridCacheComparisonTests(bool isOurs) : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_factory_sees_the_options_of_its_call_and_can_change_them()
+    {
+        await StartAsync(services => services.AddHybridCache(options => options.DefaultEntryOptions = new() { Expiration = Day }));
+        List<TimeSpan?> seen = [];
+
+        await CreateAsync("default", null, context => seen.Add(context.Expiration));
+        await CreateAsync("own", new() { Expiration = 2 * Day }, context => seen.Add(context.Expiration));
+        await CreateAsync("shortened", null, context => context.Expiration = Brief);
+        await CreateAsync("extended", new() { Expiration = Brief }, context => (context.Expiration, context.LocalCacheExpiration) = (Day, Day));
+        await CreateAsync("uncached", null, context => context.Flags = HybridCacheEntryFlags.DisableLocalCacheWrite);
+        await GetAsync("last", new() { Expiration = Brief });
+        await Until.True(async () => await CountAsync("shortened", "last") == 0, "the entries have expired");
+
+        Assert.Equal([null, 2 * Day], seen);
+        Assert.Equal((3, 0), (await CountAsync("default", "own", "extended"), await CountAsync("uncached")));
+    }
+
+    [Fact]
+    public async Task LocalSize_replaces_the_measured_size()
+    {
+        await StartAsync(services => services.AddMemoryCache(options => options.SizeLimit = 1000));
+
+        await Cache.SetAsync("small", new string('v', 2000), new() { LocalSize = 1 });
+        await GetAsync("large", new() { LocalSize = 2000 });
+        await CreateAsync("large by its factory", null, context => context.LocalSize = 2000);
+
+        Assert.Equal((1, 0), (await CountAsync("small"), await CountAsync("large", "large by its factory")));
+    }
+
+    [Fact]
     public async Task The_cache_respects_SizeLimit_and_still_removes_by_tag_when_full()
     {
         await StartAsync(services => services.AddMemoryCache(options => (options.SizeLimit, options.CompactionPercentage) = (1_000_000, 0)));
@@ -272,6 +302,16 @@ public abstract class HybridCacheComparisonTests(bool isOurs) : IAsyncLifetime
 
     private ValueTask<string> GetAsync(string key, HybridCacheEntryOptions? options = null) =>
         Cache.GetOrCreateAsync(key, _ => ValueTask.FromResult($"{++_runs}"), options);
+
+    private ValueTask<string> CreateAsync(string key, HybridCacheEntryOptions? options, Action<HybridCacheEntryContext> configure) =>
+        Cache.GetOrCreateAsync(
+            key,
+            (context, _) =>
+            {
+                configure(context);
+                return ValueTask.FromResult("value");
+            },
+            options);
 
     private Task<string> AwaitAsync(Task<string> value, HybridCacheEntryOptions? options = null, CancellationToken token = default) =>
         Cache.GetOrCreateAsync(

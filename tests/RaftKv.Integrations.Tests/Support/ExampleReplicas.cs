@@ -56,7 +56,7 @@ internal sealed class ExampleReplicas : IDisposable
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
                 <RollForward>Major</RollForward>
-                <TargetFramework>net10.0</TargetFramework>
+                <TargetFramework>net11.0</TargetFramework>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <InvariantGlobalization>true</InvariantGlobalization>
                 <NuGetAudit>false</NuGetAudit>

@@ -19,7 +19,7 @@ internal sealed class DrainWorkload : FeatureWorkload
 {
     private const string Queue = "~drain";
 
-    private static readonly JsonTypeInfo<int> IntType = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+    private static readonly JsonTypeInfo<int> IntType = JsonSerializerOptions.Default.GetTypeInfo<int>();
     private static readonly QueueKeyLayout Keys = new(Queue);
 
     private readonly SimulatedApplication _app;

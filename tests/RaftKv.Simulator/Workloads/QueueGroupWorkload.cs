@@ -22,7 +22,7 @@ internal sealed class QueueGroupWorkload : FeatureWorkload
     private const string ReceiptPrefix = "~groups-sent/";
     private const string DonePrefix = "~groups-done/";
 
-    private static readonly JsonTypeInfo<int> IntType = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+    private static readonly JsonTypeInfo<int> IntType = JsonSerializerOptions.Default.GetTypeInfo<int>();
 
     private readonly SimulatedApplication _app;
     private readonly SplittableRandom _random;

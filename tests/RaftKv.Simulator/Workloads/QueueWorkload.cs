@@ -19,7 +19,7 @@ namespace RaftKv.Simulator.Workloads;
 /// </summary>
 internal sealed class QueueWorkload : FeatureWorkload
 {
-    private static readonly JsonTypeInfo<int> IntType = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+    private static readonly JsonTypeInfo<int> IntType = JsonSerializerOptions.Default.GetTypeInfo<int>();
     private static readonly KeyRange PauseKey = new QueueKeyLayout(Queue).PausedKey;
 
     private readonly SimulatedApplication _app;

@@ -17,7 +17,7 @@ internal sealed class UpdateWorkload(SimulatedApplication app) : FeatureWorkload
     private const string Letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
     private const int CallsPerCaller = 9;
 
-    private static readonly JsonTypeInfo<string> StringType = (JsonTypeInfo<string>)JsonSerializerOptions.Default.GetTypeInfo(typeof(string));
+    private static readonly JsonTypeInfo<string> StringType = JsonSerializerOptions.Default.GetTypeInfo<string>();
 
     private readonly List<(string Key, string Value)> _observed = [];
     private readonly List<(string Key, char Letter)> _notApplied = [];

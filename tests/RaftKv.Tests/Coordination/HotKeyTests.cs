@@ -11,8 +11,8 @@ public sealed class HotKeyTests
     private const string Key = "hot";
     private const long SlowFlushMicros = 20_000;
 
-    private static readonly JsonTypeInfo<long?> Number = (JsonTypeInfo<long?>)JsonSerializerOptions.Default.GetTypeInfo(typeof(long?));
-    private static readonly JsonTypeInfo<string> Words = (JsonTypeInfo<string>)JsonSerializerOptions.Default.GetTypeInfo(typeof(string));
+    private static readonly JsonTypeInfo<long?> Number = JsonSerializerOptions.Default.GetTypeInfo<long?>();
+    private static readonly JsonTypeInfo<string> Words = JsonSerializerOptions.Default.GetTypeInfo<string>();
 
     public static MatrixTheoryData<string, long, int> Loads => new(["update", "counter"], [0, SlowFlushMicros], [3, 63]);
 

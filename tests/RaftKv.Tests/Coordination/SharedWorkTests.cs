@@ -9,7 +9,7 @@ namespace RaftKv.Tests.Coordination;
 /// <summary>Callers cannot tell that they share requests. tests/Released/Behavior routes the same calls to different stores.</summary>
 public sealed class SharedWorkTests
 {
-    private static readonly JsonTypeInfo<int> Number = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+    private static readonly JsonTypeInfo<int> Number = JsonSerializerOptions.Default.GetTypeInfo<int>();
 
     [Theory]
     [InlineData("counter", "Transact")]

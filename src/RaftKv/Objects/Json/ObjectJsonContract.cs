@@ -39,7 +39,7 @@ internal sealed class ObjectJsonContract<TState>
         StateTypeInfoWithEmptyValues = optionsWithEmptyValues.TryGetTypeInfo(typeof(TState), out JsonTypeInfo? state)
             ? (JsonTypeInfo<TState>)state
             : throw new ArgumentException(MissingTypeMessage(typeof(TState)));
-        StateTypeInfo = (JsonTypeInfo<TState>)storageOptions.GetTypeInfo(typeof(TState));
+        StateTypeInfo = storageOptions.GetTypeInfo<TState>();
         List<JsonCommandType> commandTypes = [];
         foreach (PropertyInfo property in contextType.GetProperties(BindingFlags.Public | BindingFlags.Instance))
         {

@@ -71,7 +71,8 @@ internal static class HandlerScenarios
         TaskCompletionSource secondDelivery = Wait.Signal();
 
         // A consumer may also keep the order by waiting for its watch.
-        Task lag = Task.WhenAny(secondDelivery.Task, Task.Delay(Wait.Limit / 2, TimeProvider.System));
+        Task lag = Task.Run(async () =>
+            await secondDelivery.Task.WaitAsync(Wait.Limit / 2, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing));
         InterceptingStore lagging = new(test.Store) { WatchGate = lag };
         ConcurrentQueue<string> deliveries = new();
         await using TestApplication application = await TestApplication.HandleAsync(lagging, "q", OneAtATime, (delivery, _) =>

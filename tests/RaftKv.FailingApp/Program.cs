@@ -1,10 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftKv.Hosting;
-using RaftKv.NextHostApp;
+using RaftKv.FailingApp;
 using RaftKv.Node;
 
-// An application for NextHostExitCodeTests. Its leader job proposes a command, and then throws or stops the application, as the setting Failure says.
+// An application for ExitCodeTests. Its leader job proposes a command, and then throws or stops the application, as the setting Failure says.
 HostApplicationBuilder builder = Host.CreateApplicationBuilder(args);
 string? failure = builder.Configuration["Failure"];
 RaftNodeBuilder node = builder.AddRaftNode((_, _) => new FailingMachine(failure == "Apply"), options =>
@@ -19,5 +19,4 @@ node.AddLeaderJob(async (services, _, token) =>
         throw new InvalidOperationException("The job has failed.");
     services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
 });
-Console.WriteLine($"Hosting {typeof(Host).Assembly.GetName().Version!.Major}");
 await builder.Build().RunAsync();

@@ -2,24 +2,23 @@ using System.Diagnostics;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>The exit code of tests/RaftKv.NextHostApp. From version 11 on, the host rethrows the failure of a background service.</summary>
+/// <summary>The exit code of tests/RaftKv.FailingApp.</summary>
 [Long]
-public sealed class NextHostExitCodeTests
+public sealed class ExitCodeTests
 {
-    private static readonly string Application = Path.Combine(AppContext.BaseDirectory, "NextHostApp", "RaftKv.NextHostApp.dll");
+    private static readonly string Application = Path.Combine(AppContext.BaseDirectory, "FailingApp", "RaftKv.FailingApp.dll");
 
     [Theory]
     [InlineData("job")]
     [InlineData("Apply")]
     [InlineData(null)]
-    public async Task With_Hosting_11_the_exit_code_is_nonzero_exactly_after_a_failure(string? failure)
+    public async Task The_exit_code_is_nonzero_exactly_after_a_failure(string? failure)
     {
         using TemporaryFolder folder = new();
 
         (int exitCode, string output) = await Programs.RunAsync(
             new ProcessStartInfo("dotnet") { WorkingDirectory = folder.Path }, [Application, "--Directory=data", $"--Failure={failure}"]);
 
-        Assert.Contains("Hosting 11", output, StringComparison.Ordinal);
         Assert.Contains(failure is null ? "shutting down" : $"The {failure} has failed.", output, StringComparison.Ordinal);
         Assert.True(failure is null ? exitCode == 0 : exitCode != 0, $"Exit code {exitCode}:\n{output}");
     }

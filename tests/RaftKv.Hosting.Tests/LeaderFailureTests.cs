@@ -5,58 +5,47 @@ using RaftKv.Hosting.Tests.Nodes;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>The exit code after leader work has thrown. The tests run alone, because the process has only one exit code.</summary>
-[Collection(nameof(LeaderExitCodeTests))]
-[CollectionDefinition(nameof(LeaderExitCodeTests), DisableParallelization = true)]
-public sealed class LeaderExitCodeTests : IDisposable
+/// <summary>An exception of leader work must reach the host, because that gives the process its nonzero exit code.</summary>
+public sealed class LeaderFailureTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();
-    private readonly int _originalExitCode = Environment.ExitCode;
     private readonly TaskCompletionSource _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _work = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public LeaderExitCodeTests() => Environment.ExitCode = 0;
-
-    public void Dispose()
-    {
-        Environment.ExitCode = _originalExitCode;
-        _folder.Dispose();
-    }
+    public void Dispose() => _folder.Dispose();
 
     [Theory]
-    [InlineData(true, false, 0, 1)]
-    [InlineData(true, true, 0, 1)]
-    [InlineData(true, false, 7, 7)]
-    [InlineData(false, false, 0, 1)]
-    [InlineData(false, true, 0, 1)]
-    public async Task Leader_work_that_stops_the_host_leaves_a_nonzero_exit_code(bool isNode, bool isTimeout, int before, int after)
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    public async Task The_host_stops_and_rethrows_the_exception_of_leader_work(bool isNode, bool isTimeout)
     {
-        Environment.ExitCode = before;
-        await using TestHost host = await StartAsync(isNode, BackgroundServiceExceptionBehavior.StopHost);
+        TestHost host = await StartAsync(isNode, BackgroundServiceExceptionBehavior.StopHost);
+        await using IAsyncDisposable application = (IAsyncDisposable)host.Host;
+        Exception failure = isTimeout ? new TaskCanceledException("HttpClient timed out.") : new HttpRequestException("The service is down.");
 
-        _work.SetException(isTimeout ? new TaskCanceledException("HttpClient timed out.") : new HttpRequestException("The service is down."));
+        _work.SetException(failure);
 
         await Until.True(() => GetLifetime(host).ApplicationStopping.IsCancellationRequested, "the application stops");
-        Assert.Equal(after, Environment.ExitCode);
+        Assert.Same(failure, await Record.ExceptionAsync(() => host.Host.StopAsync()));
     }
 
     [Theory]
     [InlineData(true, BackgroundServiceExceptionBehavior.Ignore)]
     [InlineData(true, BackgroundServiceExceptionBehavior.StopHost)]
     [InlineData(false, BackgroundServiceExceptionBehavior.Ignore)]
-    [InlineData(false, BackgroundServiceExceptionBehavior.StopHost)]
-    public async Task A_failure_that_is_ignored_or_follows_the_shutdown_keeps_the_exit_code(bool isNode, BackgroundServiceExceptionBehavior behavior)
+    public async Task An_ignored_failure_or_that_of_a_job_during_shutdown_is_only_logged(bool isNode, BackgroundServiceExceptionBehavior behavior)
     {
-        await using (TestHost host = await StartAsync(isNode, behavior))
-        {
-            if (behavior == BackgroundServiceExceptionBehavior.StopHost)
-                GetLifetime(host).StopApplication();
-            int warnings = host.Log.Warnings.Count;
-            _work.SetException(new HttpRequestException("The service is down."));
-            await Until.True(() => host.Log.Warnings.Count > warnings, "the failure is logged");
-        }
+        await using TestHost host = await StartAsync(isNode, behavior);
+        if (behavior == BackgroundServiceExceptionBehavior.StopHost)
+            GetLifetime(host).StopApplication();
+        int warnings = host.Log.Warnings.Count;
 
-        Assert.Equal(0, Environment.ExitCode);
+        _work.SetException(new HttpRequestException("The service is down."));
+
+        await Until.True(() => host.Log.Warnings.Count > warnings, "the failure is logged");
+        Assert.Null(await Record.ExceptionAsync(() => host.Host.StopAsync()));
     }
 
     private static IHostApplicationLifetime GetLifetime(TestHost host) => host.Services.GetRequiredService<IHostApplicationLifetime>();

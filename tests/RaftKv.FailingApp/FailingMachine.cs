@@ -1,6 +1,6 @@
 using RaftKv.Node;
 
-namespace RaftKv.NextHostApp;
+namespace RaftKv.FailingApp;
 
 /// <summary>A machine without state, whose commands all succeed or all throw.</summary>
 internal sealed class FailingMachine(bool fails) : InMemoryStateMachine
