@@ -29,7 +29,9 @@ internal sealed class JsonLossCheck
     private readonly Member[] _members = [];
     private readonly Member[] _membersToVisit = [];
     private readonly JsonLossCheck? _element;
-    private readonly Dictionary<Type, JsonLossCheck> _derivedTypes = [];
+
+    // The derived types, or the cases of a union.
+    private readonly Dictionary<Type, JsonLossCheck> _runtimeTypes = [];
 
     // True while the constructor runs, so that a recursive type is visited.
     private readonly bool _needsVisit = true;
@@ -44,6 +46,12 @@ internal sealed class JsonLossCheck
             _needsVisit = _isObject = _type == typeof(object) && HasBuiltInConverter;
             return;
         }
+        if (info.Kind == JsonTypeInfoKind.Union)
+        {
+            foreach (Type type in JsonMembers.CasesOf(info))
+                _runtimeTypes[type] = CheckOf(JsonMembers.WithoutNullable(info.Options.GetTypeInfo(type)))!;
+            return;
+        }
         _state = JsonTypeState.Of(info);
         _needsCopy = _state.Doubtful.Length > 0 || !_state.IsCreatable || _state.MayAlterValues;
         _isStack = JsonMembers.IsStack(_type);
@@ -51,7 +59,7 @@ internal sealed class JsonLossCheck
         _membersToVisit = [.. _members.Where(static member => member.MayBeOmitted || member.Check is { _needsVisit: true })];
         _element = CheckOf(JsonMembers.ElementInfoOf(info));
         foreach (JsonDerivedType derived in info.PolymorphismOptions?.DerivedTypes.Where(static derived => derived.TypeDiscriminator != null) ?? [])
-            _derivedTypes[derived.DerivedType] = CheckOf(info.Options.GetTypeInfo(derived.DerivedType))!;
+            _runtimeTypes[derived.DerivedType] = CheckOf(info.Options.GetTypeInfo(derived.DerivedType))!;
         _needsVisit = !_type.IsSealed || _needsCopy || _isStack || _membersToVisit.Length > 0 || _element is { _needsVisit: true } || RenamesKeys;
 
         JsonLossCheck? CheckOf(JsonTypeInfo? part) => part is null ? null : built.GetValueOrDefault(part) ?? new JsonLossCheck(part, built);
@@ -93,10 +101,12 @@ internal sealed class JsonLossCheck
             return null;
         if (_isOpaque)
             return FindInOpaque(value, visit);
+        if (_info.Kind == JsonTypeInfoKind.Union)
+            return FindInUnion(value, visit);
         Type type = value.GetType();
         if (type != _type && type != _lastPlainCollection)
         {
-            if (_derivedTypes.TryGetValue(type, out JsonLossCheck? derived))
+            if (_runtimeTypes.TryGetValue(type, out JsonLossCheck? derived))
                 return derived.Find(value, visit);
             if (FindInUndeclaredType(value, type) is { } typeLoss)
                 return typeLoss;
@@ -121,6 +131,28 @@ internal sealed class JsonLossCheck
                 + $"{_info.Options.UnknownTypeHandling}. Declare the type that it holds.");
         }
         return visit.ChecksText && value is string or char && HasBuiltInConverter ? FindInText(value.ToString()!) : null;
+    }
+
+    // JSON does not name the case, so only a copy shows which one is read.
+    private JsonLoss? FindInUnion(object union, Visit visit)
+    {
+        if (_info.UnionDeconstructor!(union) is not ({ } type, { } held))
+            return null;
+        if (_runtimeTypes[type].Find(held, visit) is { } loss)
+            return loss;
+        Exception? cause = null;
+        try
+        {
+            if (JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(union, _info), _info) is { } copy
+                && _info.UnionDeconstructor(copy) is (var readType, _) && readType == type)
+                return null;
+        }
+        catch (Exception failure) when (failure is not OutOfMemoryException)
+        {
+            cause = failure;
+        }
+        return new("", $"holds a {JsonMembers.NameWithoutArity(type)}, which would not be read as that case. Give the union a [JsonUnion] with "
+            + "a TypeClassifier that tells its cases apart.", cause);
     }
 
     private JsonLoss? FindInUndeclaredType(object value, Type type)

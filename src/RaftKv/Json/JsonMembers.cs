@@ -96,6 +96,33 @@ internal static class JsonMembers
     public static JsonTypeInfo WithoutNullable(JsonTypeInfo info) =>
         info.Kind != JsonTypeInfoKind.None && Nullable.GetUnderlyingType(info.Type) is { } type ? info.Options.GetTypeInfo(type) : info;
 
+    /// <summary>Returns the types that a union can hold, or nothing for other types.</summary>
+    public static IEnumerable<Type> CasesOf(JsonTypeInfo info) =>
+        info.Kind == JsonTypeInfoKind.Union ? info.UnionCases.Select(static unionCase => unionCase.CaseType) : [];
+
+    /// <summary>Returns the contract of the case as which a union reads the JSON. Without such a case, the contract is returned as it is.</summary>
+    public static JsonTypeInfo CaseReadFrom(JsonElement json, JsonTypeInfo info)
+    {
+        if (info.Kind != JsonTypeInfoKind.Union || !JsonObjectView.IsContainer(json))
+            return info;
+        try
+        {
+            return json.Deserialize(info) is { } union && info.UnionDeconstructor!(union) is ({ } type, _)
+                && TypeInfoOf(type, info.Options) is { } caseInfo ? CaseReadFrom(json, caseInfo) : info;
+        }
+        catch (Exception error) when (error is JsonException or NotSupportedException)
+        {
+            // Reading the whole value reports it.
+            return info;
+        }
+    }
+
+    /// <summary>Returns what a union holds. Other values are returned as they are.</summary>
+    public static object? WithoutUnion(object? value, JsonTypeInfo info) =>
+        value is null || info.Kind != JsonTypeInfoKind.Union ? value
+        : info.UnionDeconstructor!(value) is ({ } type, var held) && TypeInfoOf(type, info.Options) is { } caseInfo ? WithoutUnion(held, caseInfo)
+        : null;
+
     /// <summary>Returns a list's elements or a dictionary's values, in the order in which they are serialized.</summary>
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
     public static IEnumerable ItemsOf(object collection, JsonTypeInfo info) => collection switch
@@ -115,6 +142,7 @@ internal static class JsonMembers
         .. typeInfo.Properties.Where(static property => property is { Get: not null, CustomConverter: null, IsExtensionData: false })
             .Select(static property => (property.PropertyType, $".{ClrMemberNameOf(property)}")),
         .. typeInfo.PolymorphismOptions?.DerivedTypes.Select(static derived => (derived.DerivedType, "")) ?? [],
+        .. CasesOf(typeInfo).Select(static type => (type, "")),
         .. (typeInfo.ElementType is { } elementType ? [elementType] : Type.EmptyTypes).Select(static type => (type, "[]")),
     ];
 }

@@ -76,6 +76,7 @@ internal readonly record struct JsonObjectView(JsonElement Json, JsonTypeInfo In
 
         void Add(JsonElement part, JsonTypeInfo? partInfo)
         {
+            partInfo = partInfo is null ? null : JsonMembers.CaseReadFrom(part, partInfo);
             if (Of(part, partInfo) is { } view)
             {
                 objects.Add(view);

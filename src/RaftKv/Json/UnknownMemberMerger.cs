@@ -85,7 +85,7 @@ internal sealed class UnknownMemberMerger
             if (storedObject.Info == updatedObject.Info && !storedObject.HasUnknownType)
                 MergeObject(storedObject, updatedObject, updated.Value);
         }
-        else if (stored.Json.ValueKind != updated.Json.ValueKind || !JsonObjectView.IsContainer(stored.Json))
+        else if (stored.Json.ValueKind != updated.Json.ValueKind || stored.Info.Type != updated.Info.Type || !JsonObjectView.IsContainer(stored.Json))
         {
             _removed.Add(stored);
             _added.Add(updated);
@@ -250,15 +250,16 @@ internal sealed class UnknownMemberMerger
     }
 
     /// <summary>A part of a value with its declared contract. In the new value, it may also have the object that was serialized.</summary>
-    private sealed class Node(JsonElement json, JsonTypeInfo info, object? value = null)
+    /// <remarks>A union writes nothing of its own, so its node is that of the case that it holds.</remarks>
+    private sealed class Node(JsonElement json, JsonTypeInfo declaredInfo, object? value = null)
     {
         public JsonElement Json => json;
 
-        public JsonTypeInfo Info => info;
+        public JsonTypeInfo Info { get; } = JsonMembers.CaseReadFrom(json, declaredInfo);
 
-        public object? Value => value;
+        public object? Value { get; } = JsonMembers.WithoutUnion(value, declaredInfo);
 
-        public JsonObjectView? View { get; } = JsonObjectView.Of(json, info);
+        public JsonObjectView? View => field ??= JsonObjectView.Of(json, Info);
 
         public bool IsMerged { get; set; }
 
@@ -266,7 +267,7 @@ internal sealed class UnknownMemberMerger
             && found.ValueKind != JsonValueKind.Null ? Canonical(found) : null;
 
         /// <summary>Whether it has members that neither its type nor extension data holds.</summary>
-        public bool HasUnknownMembers => JsonObjectView.AllIn(json, info).Any(static view => view.ExtensionData is null && view.UnknownMembers.Any());
+        public bool HasUnknownMembers => JsonObjectView.AllIn(json, Info).Any(static view => view.ExtensionData is null && view.UnknownMembers.Any());
 
         /// <summary>Whether the other node could be this one after a change.</summary>
         public bool MayBe(Node other) =>
@@ -277,7 +278,7 @@ internal sealed class UnknownMemberMerger
         {
             try
             {
-                return JsonSerializer.SerializeToElement(json.Deserialize(info), info);
+                return JsonSerializer.SerializeToElement(json.Deserialize(Info), Info);
             }
             catch (Exception error) when (error is JsonException or NotSupportedException)
             {

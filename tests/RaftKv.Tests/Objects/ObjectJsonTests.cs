@@ -23,6 +23,21 @@ public sealed partial class ObjectJsonTests
     }
 
     [Fact]
+    public async Task A_union_is_refused_and_the_closed_class_that_replaces_it_survives_a_snapshot()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Lamp> lamp = member.Store.OpenObject<Lamp, Types>("lamp");
+
+        await lamp.ExecuteAsync(new Turn(new Dimmed(5)));
+        await lamp.SnapshotAsync();
+
+        Assert.Equal(new Dimmed(5), await member.Store.OpenObject<Lamp, Types>("lamp").QueryAsync(state => state.Mode));
+        Assert.StartsWith(
+            "Choose.Choice is a union", Assert.Throws<ArgumentException>(() => member.Store.OpenObject<Ballot, Types>("ballot")).Message,
+            StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_context_without_the_state_or_without_commands_is_refused()
     {
         await using OneMember member = await OneMember.OpenAsync();
@@ -216,6 +231,34 @@ public sealed partial class ObjectJsonTests
         public void Apply(Sound state) => (state.Shape, state.Stack) = IsDerived ? (new Circle(1), []) : ((Shape?)null, new Stack<int>([1, 2]));
     }
 
+    internal union Choice(int, string);
+
+    internal sealed class Ballot
+    {
+        public int Votes { get; set; }
+    }
+
+    internal sealed record Choose(Choice Choice) : ICommand<Ballot>
+    {
+        public void Apply(Ballot state) => state.Votes++;
+    }
+
+    [JsonPolymorphic(InferClosedTypePolymorphism = true)]
+    internal closed record Mode;
+
+    internal sealed record Dimmed(int Level) : Mode;
+
+    internal sealed class Lamp
+    {
+        public Mode? Mode { get; set; }
+    }
+
+    internal sealed record Turn(Mode Mode) : ICommand<Lamp>
+    {
+        public void Apply(Lamp state) => state.Mode = Mode;
+    }
+
+    [JsonSerializable(typeof(Ballot)), JsonSerializable(typeof(Choose)), JsonSerializable(typeof(Lamp)), JsonSerializable(typeof(Turn))]
     [JsonSerializable(typeof(Names)), JsonSerializable(typeof(Greet)), JsonSerializable(typeof(Stock)), JsonSerializable(typeof(Entangle))]
     [JsonSerializable(typeof(Leaky)), JsonSerializable(typeof(Touch)), JsonSerializable(typeof(Sound)), JsonSerializable(typeof(Fill))]
     [JsonSerializable(typeof(Spoil))]

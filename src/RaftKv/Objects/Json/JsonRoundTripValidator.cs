@@ -28,6 +28,17 @@ internal static class JsonRoundTripValidator
         }
     }
 
+    /// <summary>Rejects unions. Their JSON does not name the case, so a logged command might be read as another case, or not at all.</summary>
+    /// <exception cref="ArgumentException">A state or a command contains a union.</exception>
+    public static void ThrowIfUnionReachable(IEnumerable<JsonTypeInfo> roots)
+    {
+        if (JsonMembers.ReachableTypes(roots).Find(static entry => entry.Info.Kind == JsonTypeInfoKind.Union).Path is { } path)
+        {
+            throw new ArgumentException($"{path} is a union, whose JSON does not say which case it holds. Replace it with a closed class "
+                + "that has [JsonPolymorphic(InferClosedTypePolymorphism = true)], and derive a class for each case.");
+        }
+    }
+
     /// <summary>Describes the members that JSON restores correctly only for some values, each with its fix. Returns null if there are none.</summary>
     public static string? FindWarnings(JsonTypeInfo stateTypeInfo) =>
         string.Join(' ', JsonMembers.ReachableTypes([stateTypeInfo]).Select(static entry => DescribeWarning(entry.Info, entry.Path))

@@ -54,6 +54,7 @@ internal sealed class ObjectJsonContract<TState>
         (CommandTypes, CommandsByType) =
             ([.. commandTypes], commandTypes.DistinctBy(static entry => entry.TypeInfo.Type).ToDictionary(static entry => entry.TypeInfo.Type));
         JsonTypeInfo[] rootTypeInfos = [StateTypeInfo, .. commandTypes.Select(static command => command.TypeInfo)];
+        JsonRoundTripValidator.ThrowIfUnionReachable(rootTypeInfos);
         JsonRoundTripValidator.ThrowIfMembersLost(rootTypeInfos);
         JsonTypeInfo[] reachableTypeInfos = [.. JsonMembers.ReachableTypes(rootTypeInfos).Select(static entry => entry.Info)];
         defaultValueOmitter.IsDisabled = reachableTypeInfos.Any(
