@@ -38,6 +38,16 @@ public sealed partial class ObjectJsonTests
     }
 
     [Fact]
+    public void A_default_that_release_0_1_omitted_is_not_read_as_the_initializer_of_an_init_property()
+    {
+        JsonCodec<Retry> codec = new(ObjectJsonContract<Retry>.Of(typeof(OmittingTypes)));
+
+        Retry state = codec.DeserializeState(new SerializedState(["{}"u8.ToArray()]), new HashSet<string>());
+
+        Assert.Equal((0, null), (state.Limit, state.Label));
+    }
+
+    [Fact]
     public async Task A_context_without_the_state_or_without_commands_is_refused()
     {
         await using OneMember member = await OneMember.OpenAsync();
@@ -230,6 +240,24 @@ public sealed partial class ObjectJsonTests
     {
         public void Apply(Sound state) => (state.Shape, state.Stack) = IsDerived ? (new Circle(1), []) : ((Shape?)null, new Stack<int>([1, 2]));
     }
+
+    internal sealed class Retry
+    {
+        public int Limit { get; init; } = 3;
+
+        public string? Label { get; init; } = "default";
+
+        public int Count { get; set; }
+    }
+
+    internal sealed record Attempt : ICommand<Retry>
+    {
+        public void Apply(Retry state) => state.Count++;
+    }
+
+    [JsonSourceGenerationOptions(DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonSerializable(typeof(Retry)), JsonSerializable(typeof(Attempt))]
+    internal sealed partial class OmittingTypes : JsonSerializerContext;
 
     internal union Choice(int, string);
 

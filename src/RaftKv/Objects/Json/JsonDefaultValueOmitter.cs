@@ -57,6 +57,9 @@ internal sealed class JsonDefaultValueOmitter
         }
     }
 
+    public static bool IsInitOnly(JsonPropertyInfo property) => property.AttributeProvider is PropertyInfo { SetMethod: { } setter }
+        && setter.ReturnParameter.GetRequiredCustomModifiers().Any(static modifier => modifier.Name == nameof(IsExternalInit));
+
     private static PropertyDefaults? ComputePropertyDefaults(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo, object? instance)
     {
         JsonParameterInfo? parameter = property.AssociatedParameter;
@@ -66,7 +69,7 @@ internal sealed class JsonDefaultValueOmitter
         object? initialValue = isConstructorArgument ? ValueOrDefault(parameter!.DefaultValue, property.PropertyType) : property.Get!(instance!);
         bool hasAutoPropertySetter = declaringTypeInfo.CreateObject is not null && property.Set is not null
             && (property.AttributeProvider as PropertyInfo)?.SetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) == true;
-        // A missing init-only property is deserialized as the type's default. For a nullable number that is null, not 0.
+        // A missing argument, as of an init-only property in a context that .NET 10 generated, is the type's default: null for a nullable number.
         bool isTypeDefault = IsDefault(initialValue) && Equals(initialValue, ValueOrDefault(null, property.PropertyType));
         bool isRestoredWhenMissing = parameter is not null
             ? isTypeDefault

@@ -79,6 +79,10 @@ internal sealed class ObjectSchemaBuilder(JsonSerializerOptions options, JsonDef
         shape.Omitted = propertyDefaults.IsOmitted && !defaultValueOmitter.IsDisabled ? initialValueJson : null;
         shape.LostInitializer = propertyDefaults.IsResetWhenMissing ? initialValueJson : null;
         shape.WasOmittedByOptions = propertyDefaults.WasOmittedByOptions;
+        object? typeDefault = JsonTypeState.DefaultOf(property.PropertyType);
+        if (propertyDefaults is { WasOmittedByOptions: true, IsOmitted: false } && !Equals(propertyDefaults.InitialValue, typeDefault)
+            && property.AssociatedParameter is null && JsonDefaultValueOmitter.IsInitOnly(property))
+            shape.MissingBeforeSchema = ToJson(typeDefault, property.PropertyType, property.CustomConverter);
         return shape;
     }
 

@@ -62,7 +62,7 @@ internal sealed class JsonSchemaAdapter
         if (storedShape?.Omitted is { } omittedValueJson)
             return omittedValueJson == localShape.Omitted || localShape.IsComputed ? null : omittedValueJson;
         bool mayPredateSchema = _storedSchema is null || storedShape?.Since == 1;
-        return localShape.WasOmittedByOptions && mayPredateSchema ? null : localShape.LostInitializer;
+        return localShape.WasOmittedByOptions && mayPredateSchema ? localShape.MissingBeforeSchema : localShape.LostInitializer;
     }
 
     private sealed class JsonRewriter(JsonSchemaAdapter adapter, Utf8JsonWriter output, ISet<string>? droppedPaths, string rootName)

@@ -60,6 +60,10 @@ internal sealed class JsonShape
     [JsonIgnore]
     public bool WasOmittedByOptions { get; set; }
 
+    /// <summary>The JSON that such data means by omitting an init-only property. .NET 10 read it so, but .NET 11 keeps the initializer.</summary>
+    [JsonIgnore]
+    public string? MissingBeforeSchema { get; set; }
+
     /// <summary>The shape that describes the value: this one, or the ancestor that <see cref="Up"/> refers to.</summary>
     [JsonIgnore]
     public JsonShape Target => _recursionTarget ?? this;
