@@ -81,7 +81,7 @@ internal sealed class ConsoleHost : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Client.Dispose();
-        await _app.StopAsync(CancellationToken.None);
+        await _app.StopEvenIfRemovedAsync();
         await _app.DisposeAsync();
         _folder.Dispose();
     }

@@ -59,7 +59,7 @@ internal sealed class OperatedApplication : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await App.StopAsync();
+        await App.StopEvenIfRemovedAsync();
         await App.DisposeAsync();
         _folder.Dispose();
     }

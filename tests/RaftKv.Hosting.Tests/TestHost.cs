@@ -59,7 +59,7 @@ internal sealed class TestHost : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         if (Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.IsCancellationRequested)
-            await Host.StopAsync(CancellationToken.None);
+            await Host.StopEvenIfRemovedAsync();
         await ((IAsyncDisposable)Host).DisposeAsync();
     }
 }

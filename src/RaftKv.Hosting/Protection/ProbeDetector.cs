@@ -19,9 +19,9 @@ internal sealed class ProbeDetector(IServiceProvider services)
 
     private static string Normalize(string? path) => $"/{path?.Trim('/')}";
 
-    // ASP.NET Core has no public marker for MapHealthChecks or ShortCircuit.
+    // ASP.NET Core has no public marker for MapHealthChecks.
     private static bool IsProbe(Endpoint endpoint) =>
-        endpoint.DisplayName == "Health checks" || endpoint.Metadata.Any(static item => item.GetType().Name == "ShortCircuitMetadata");
+        endpoint.DisplayName == "Health checks" || endpoint.Metadata.GetMetadata<IShortCircuitMetadata>() is not null;
 
     private string[] ListPaths() =>
     [

@@ -127,9 +127,10 @@ public sealed class NodeLifetimeTests : IDisposable
     public async Task A_leader_job_starts_again_after_an_outage_and_stops_the_application_with_another_exception()
     {
         int runs = 0;
-        await using TestHost host = Build(node => node.AddLeaderJob((_, _, _) => Task.FromException(++runs == 1
+        TestHost host = Build(node => node.AddLeaderJob((_, _, _) => Task.FromException(++runs == 1
             ? new RaftKvException("outage", WriteOutcome.Unknown) { Error = RaftKvError.Timeout }
             : new FormatException("bug"))));
+        await using IAsyncDisposable application = (IAsyncDisposable)host.Host;
         await host.Host.StartAsync();
 
         CancellationToken stopping = host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
@@ -137,6 +138,7 @@ public sealed class NodeLifetimeTests : IDisposable
 
         Assert.Equal(2, runs);
         Assert.Single(host.Log.Warnings, static warning => warning.EventId == 423);
+        await Assert.ThrowsAsync<FormatException>(() => host.Host.StopAsync());
     }
 
     [Fact]

@@ -171,9 +171,10 @@ public sealed class SiloLifetimeTests
         AddSilo(builder);
         using IHost host = builder.Build();
 
-        OptionsValidationException refusal = await Assert.ThrowsAsync<OptionsValidationException>(() => host.StartAsync());
+        AggregateException refusals = await Assert.ThrowsAsync<AggregateException>(() => host.StartAsync());
 
-        Assert.Contains("Call AddRaftKv or AddRaftKvClient", refusal.Message, StringComparison.Ordinal);
+        Assert.All(refusals.InnerExceptions, static refusal => Assert.Contains(
+            "Call AddRaftKv or AddRaftKvClient", Assert.IsType<OptionsValidationException>(refusal).Message, StringComparison.Ordinal));
     }
 
     private static IHost BuildMemberSilo(IPEndPoint address, IReadOnlyList<IPEndPoint> peers, SlowService? drain)

@@ -94,7 +94,7 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
     {
         _running.Remove(member, out WebApplication? application);
         if (application!.Lifetime.ApplicationStarted.IsCancellationRequested)
-            await application.StopAsync(timeout);
+            await application.StopEvenIfRemovedAsync(timeout);
         await application.DisposeAsync();
     }
 
