@@ -67,7 +67,7 @@ public sealed class PutCommandTests
     }
 
     [Fact, External]
-    public async Task A_member_of_release_0_10_refuses_puts_imports_and_watches()
+    public async Task A_member_of_the_last_release_accepts_puts_and_imports()
     {
         string program = Path.Combine(Path.GetDirectoryName(Requires.Release())!, "..", "application", "RaftKv.PeersApp.dll");
         using TemporaryFolder folder = new();
@@ -86,16 +86,12 @@ public sealed class PutCommandTests
         {
             await Until.True(async () => application.HasExited || (await Tool.RunAsync(["list", .. member])).ExitCode == 0, "the member serves");
             Assert.False(application.HasExited, log.ToString());
-            string[][] commands =
-                [["put", "k", "v"], ["put", "k", "v", "--ttl=60"], ["put", "k", "v", "--if-revision=7"], ["import", file], ["watch", "k"]];
-            foreach (string[] command in commands)
-            {
-                (int exitCode, string output) = await Tool.RunAsync([.. command, .. member]);
 
-                Assert.Matches("runs an older release.*Upgrade", output);
-                Assert.Equal(1, exitCode);
-            }
-            Assert.Equal("", await Tool.SucceedAsync(["list", .. member]));
+            await Tool.SucceedAsync(["import", file, .. member]);
+            await Tool.SucceedAsync(["put", "expiring", "later", "--ttl=600", .. member]);
+
+            Assert.Equal("v", (await Tool.SucceedAsync(["get", "k", .. member])).Trim());
+            Assert.Equal("later", (await Tool.SucceedAsync(["get", "expiring", .. member])).Trim());
         }
         finally
         {

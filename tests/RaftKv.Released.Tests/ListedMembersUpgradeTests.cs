@@ -3,7 +3,7 @@ using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>Release 0.10 dials other <c>Members</c> without TLS, and retries with TLS when today's build refuses that.</summary>
+/// <summary>A cluster with <c>Members</c> is upgraded from the last release, with and without a shared secret.</summary>
 public sealed class ListedMembersUpgradeTests
 {
     private readonly ConcurrentDictionary<long, Func<string, Task<string?>>> _members = [];

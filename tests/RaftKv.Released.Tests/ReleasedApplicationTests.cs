@@ -16,7 +16,7 @@ public sealed class ReleasedApplicationTests
     public async Task Leases_locks_cache_entries_settings_and_cookies_survive_the_upgrade(string release)
     {
         using ReleasedFiles files = new(release, "application");
-        using IHost host = await Application.StartAsync(files.PathOf("application"), new ShiftedClock(files.WrittenAt));
+        using IHost host = await Application.StartAsync(files.PathOf("application"), Environments.Production, new ShiftedClock(files.WrittenAt));
         KeyValueStore store = host.Services.GetRequiredService<KeyValueStore>();
 
         Assert.Equal(files.Seen("application"), await Contents.DescribeWithLeasesAsync(store));

@@ -60,6 +60,9 @@ internal sealed class ReleasedFiles : IDisposable
     /// <summary>The releases that had machine format 10, backups of any state machine, and the files joined-G-I and initial-state-G.</summary>
     public static TheoryData<string> ReleasesWithMachineBackups() => Since("0.8");
 
+    /// <summary>The releases that had groups in queues, and partitions.</summary>
+    public static TheoryData<string> ReleasesWithGroups() => Since("0.11");
+
     /// <summary>Opens one of a release's archives.</summary>
     public static ZipArchive Open(string release, string archive) => ZipFile.OpenRead(Path.Combine(Folder, release, archive));
 

@@ -11,9 +11,10 @@ internal static class Application
     /// <summary>The entries of its cache, each with its name as its value.</summary>
     public static readonly string[] Cached = ["endless", "absolute", "sliding"];
 
-    public static async Task<IHost> StartAsync(string contentRoot, TimeProvider? time = null)
+    public static async Task<IHost> StartAsync(string contentRoot, string environment, TimeProvider? time = null)
     {
         HostApplicationBuilder builder = new(new HostApplicationBuilderSettings { ContentRootPath = contentRoot, DisableDefaults = true });
+        builder.Environment.EnvironmentName = environment;
         if (time is not null)
             builder.Services.AddSingleton(time);
         builder.AddRaftKv(options => options.RequestTimeout = TimeSpan.FromMinutes(1))

@@ -16,7 +16,7 @@ internal static class ApplicationWriter
 
     public static async Task WriteAsync(string target)
     {
-        IHost host = await Application.StartAsync(Directory.CreateDirectory(Path.Combine(target, "application")).FullName);
+        IHost host = await Application.StartAsync(Directory.CreateDirectory(Path.Combine(target, "application")).FullName, Environments.Development);
         KeyValueStore store = host.Services.GetRequiredService<KeyValueStore>();
         await store.PutAsync("settings/Shop/Title", "released");
         LeaseGrant lease = await store.Leases.GrantAsync(TimeSpan.FromDays(1), id: 4711);

@@ -21,6 +21,7 @@ internal static class Billing
     {
         HostApplicationBuilder builder = new(
             new HostApplicationBuilderSettings { ContentRootPath = Directory.CreateDirectory(contentRoot).FullName, DisableDefaults = true });
+        builder.Environment.EnvironmentName = Environments.Development;
         builder.Services.AddSingleton(time);
         RaftKvBuilder raftKv = builder.AddRaftKv(options => options.RequestTimeout = TimeSpan.FromMinutes(1))
             .AddJob<RecordRun>("record", "* * * * * *", "UTC", MissedRuns.RunAll);

@@ -74,6 +74,7 @@ await ObjectWriter.WriteAsync(target);
 await ShopWriter.WriteAsync(target);
 await WordCountWriter.WriteAsync(target);
 await SpaceWriter.WriteFullAsync(target);
+await WebhookWriter.WriteAsync(target);
 LocalWriter.Write(target);
 
 // All that still run end as a process that is killed leaves them: the log holds more than the last checkpoint.

@@ -22,7 +22,7 @@ internal static class Reminders
     public static RaftKvBuilder AddTo(IHostApplicationBuilder builder, string directory, bool isSuspended = false) =>
         builder.AddRaftKv(options =>
             {
-                (options.DataDirectory, options.ClusterId) = (directory, "reminders");
+                (options.DataDirectory, options.Voters, options.ClusterId) = (directory, 1, "reminders");
                 (options.RequestTimeout, options.SuspendBackgroundWork) = (TimeSpan.FromMinutes(1), isSuspended);
             })
             .AddJob<SendDigest>(Job, "0 3 1 6 *", "UTC", new JobOptions { Missed = MissedRuns.RunOnce, Timeout = TimeSpan.FromHours(1) });
@@ -50,10 +50,10 @@ internal static class Reminders
     }
 
     /// <summary>Completes the items that can be taken, and returns their values.</summary>
-    public static async Task<List<string>> DrainQueueAsync(IKeyValueStore store)
+    public static async Task<List<string>> DrainQueueAsync(IKeyValueStore store, string queue = Queue)
     {
         List<string> values = [];
-        for (; await store.Queues.TakeAsync(Queue, NoWait) is { } item; await item.CompleteAsync())
+        for (; await store.Queues.TakeAsync(queue, NoWait) is { } item; await item.CompleteAsync())
             values.Add(item.ValueText);
         return values;
     }

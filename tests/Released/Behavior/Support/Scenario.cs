@@ -12,5 +12,5 @@ internal enum Access
 internal sealed record Scenario(string Name, Access[] Accesses, Func<Observer, Task> RunAsync)
 {
     /// <summary>The first version of the library that has the API which the scenario uses.</summary>
-    public Version Since { get; init; } = new(0, 10);
+    public Version Since { get; init; } = new(0, 11);
 }
