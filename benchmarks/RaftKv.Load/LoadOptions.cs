@@ -80,7 +80,7 @@ internal sealed class LoadOptions(ParseResult parsed)
     /// <summary>The folder of the release's RaftKv.Hosting and the libraries below it, or null without a release.</summary>
     public string? ReleaseLibraries => Release is { } clone ? ReleaseClone.LibrariesOf(clone, "RaftKv.Hosting") : null;
 
-    public string Directory => Text("--directory") ?? Path.GetTempPath();
+    public string Directory => Path.GetFullPath(Text("--directory") ?? Path.GetTempPath());
 
     public bool PrintsThreads => parsed.GetValue<bool>("--threads");
 

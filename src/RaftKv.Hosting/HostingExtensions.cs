@@ -170,7 +170,6 @@ public static class HostingExtensions
             optionsBuilder.Configure<IServiceProvider>((storeOptions, provider) => BindOptions(storeOptions, provider, key))
                 .PostConfigure<IServiceProvider>(TestOptionOverrides.Apply).ValidateOnStart();
             services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftKvOptions>, RaftKvOptionsValidator>());
-            services.AddSingleton(new RegisteredMember(provider => provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName)));
             StoreRegistration registration = new(
                 key,
                 ServiceDescriptor.KeyedSingleton(key, (provider, _) => Attach(CreateStore(provider, optionsName), provider, key)),

@@ -83,6 +83,9 @@ public sealed class RaftKvOptions : StoreOptionsBase
     /// <summary>The folder that contains the default data directories.</summary>
     internal string DefaultDirectoryParent { get; init; } = "data";
 
+    /// <summary>The checks of the member that was created with these options. Null if the application has supplied its own store.</summary>
+    internal Node.Start.NewStoreChecks? NewStoreChecks { get; set; }
+
     /// <summary>One error message for each configuration value that could not be read.</summary>
     internal List<string> ParseErrors { get; } = [];
 

@@ -69,6 +69,11 @@ internal static partial class NodeLog
     [LoggerMessage(141, LogLevel.Information, "Node {Node}, group {Group}: the cluster's health has changed. {Health}")]
     public static partial void HealthChanged(ILogger logger, NodeId node, GroupId group, ClusterHealth health);
 
+    [LoggerMessage(781, LogLevel.Warning,
+        "Node {Node}: the cluster has several replicas, but {Prefix}Voters is 1. It stops when its only voter fails, and a lost disk can lose "
+        + "acknowledged writes. Remove that setting on every replica")]
+    public static partial void OneVoterBesideLearners(ILogger logger, NodeId node, string prefix);
+
     [LoggerMessage(36, LogLevel.Warning, "Node {Node}, group {Group} is degraded. {Health}")]
     public static partial void Degraded(ILogger logger, NodeId node, GroupId group, ClusterHealth health);
 

@@ -4,6 +4,7 @@ namespace RaftKv;
 internal static class DataDirectoryNames
 {
     public const string LockFile = "LOCK";
+    public const string GitIgnoreFile = ".gitignore";
     public const string LogFolder = "wal";
     public const string StoreFolder = "store";
     public const string GroupsFolder = "groups";

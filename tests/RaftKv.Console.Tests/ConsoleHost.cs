@@ -44,6 +44,9 @@ internal sealed class ConsoleHost : IAsyncDisposable
         builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
         builder.Configuration.AddInMemoryCollection(
             new Dictionary<string, string?> { ["RaftKv:RequestTimeout"] = "00:01:00", ["RaftKv:LogSegmentBytes"] = "65536" });
+        builder.Configuration["RaftKv:DataDirectory"] = Path.Combine(folder.Path, "data", "raftkv-1");
+        if (settings?.ContainsKey("RaftKv:Peers") != true)
+            builder.Configuration["RaftKv:Voters"] = "1";
         builder.Configuration.AddInMemoryCollection(settings ?? []);
         builder.Logging.ClearProviders();
         builder.Services.AddRouting();

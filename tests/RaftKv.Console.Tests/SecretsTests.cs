@@ -165,6 +165,7 @@ public sealed class SecretsTests : IAsyncDisposable
         builder.Services.AddSingleton<ILoggerFactory>(_log).AddRouting().AddEtcdApi(api => api.ServesConfidentialKeys = servesSecrets)
             .AddEtcdServer(_address);
         builder.Services.AddAuthorization(static policies => policies.AddPolicy("Operators", static policy => policy.RequireClaim("operator")));
+        builder.AddRaftKv(options => (options.DataDirectory, options.Voters) = (Path.Combine(_folder.Path, "store"), 1));
         builder.AddRaftKv(static options => (options.RequestTimeout, options.LogSegmentBytes) = (TimeSpan.FromMinutes(1), 65536))
             .AddDistributedCache();
         builder.Services.AddDataProtection().PersistKeysToRaftKv(prefix: "ring/");

@@ -7,11 +7,8 @@ using RaftKv.Node;
 // An application for ExitCodeTests. Its leader job proposes a command, and then throws or stops the application, as the setting Failure says.
 HostApplicationBuilder builder = Host.CreateApplicationBuilder(args);
 string? failure = builder.Configuration["Failure"];
-RaftNodeBuilder node = builder.AddRaftNode((_, _) => new FailingMachine(failure == "Apply"), options =>
-{
-    options.DataDirectory = builder.Configuration["Directory"];
-    options.RequestTimeout = TimeSpan.FromMinutes(1);
-});
+RaftNodeBuilder node = builder.AddRaftNode((_, _) => new FailingMachine(failure == "Apply"),
+    static options => options.RequestTimeout = TimeSpan.FromMinutes(1));
 node.AddLeaderJob(async (services, _, token) =>
 {
     await services.GetRequiredService<HostedNode<FailingMachine>>().ProposeAsync("command"u8.ToArray(), token);
@@ -20,3 +17,4 @@ node.AddLeaderJob(async (services, _, token) =>
     services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
 });
 await builder.Build().RunAsync();
+return 0;

@@ -19,7 +19,7 @@ public sealed class EtcdApiTests
     {
         using TemporaryFolder folder = new();
         IPEndPoint address = FreePorts.Pick(1)[0];
-        WebApplicationBuilder builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = folder.Path });
+        WebApplicationBuilder builder = WebApplication.CreateBuilder(TestHost.InDevelopment(folder));
         builder.Logging.ClearProviders();
         builder.AddRaftKv(options => options.RequestTimeout = TimeSpan.FromMinutes(1));
         builder.Services.AddEtcdApi().AddEtcdServer(address);

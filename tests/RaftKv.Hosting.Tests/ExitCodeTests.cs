@@ -17,9 +17,21 @@ public sealed class ExitCodeTests
         using TemporaryFolder folder = new();
 
         (int exitCode, string output) = await Programs.RunAsync(
-            new ProcessStartInfo("dotnet") { WorkingDirectory = folder.Path }, [Application, "--Directory=data", $"--Failure={failure}"]);
+            new ProcessStartInfo("dotnet") { WorkingDirectory = folder.Path }, [Application, "--environment=Development", $"--Failure={failure}"]);
 
         Assert.Contains(failure is null ? "shutting down" : $"The {failure} has failed.", output, StringComparison.Ordinal);
         Assert.True(failure is null ? exitCode == 0 : exitCode != 0, $"Exit code {exitCode}:\n{output}");
+    }
+
+    [Fact]
+    public async Task A_refused_start_ends_the_program_with_an_error_although_its_main_method_returns_zero()
+    {
+        using TemporaryFolder folder = new();
+
+        (int exitCode, string output) = await Programs.RunAsync(new ProcessStartInfo("dotnet") { WorkingDirectory = folder.Path }, [Application]);
+
+        Assert.True(exitCode != 0, output);
+        Assert.Contains("\"Voters\": 1", output, StringComparison.Ordinal);
+        Assert.Empty(Directory.EnumerateFileSystemEntries(folder.Path));
     }
 }

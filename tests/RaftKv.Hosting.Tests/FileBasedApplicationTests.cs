@@ -25,13 +25,17 @@ public sealed partial class FileBasedApplicationTests
         string program = UntilRun().Match(await File.ReadAllTextAsync(Path.Combine(PackageFeed.Root, page))).Groups[1].Value;
         await File.WriteAllTextAsync(
             Path.Combine(folder.Path, "app.cs"), $"#:sdk Microsoft.NET.Sdk.Web\n#:package RaftKv.Hosting@*\n{program}{Requests}");
+        string command = Command().Match(await File.ReadAllTextAsync(Path.Combine(PackageFeed.Root, "README.md"))).Groups[1].Value;
 
         string printed = await PackageFeed.RunAsync(
-            "dotnet", ["run", "app.cs", "--", "--urls", "http://127.0.0.1:0", "--RaftKv:RequestTimeout", TestHost.RequestTime], folder.Path);
+            "dotnet", [.. command.Split(' '), "--urls", "http://127.0.0.1:0", "--RaftKv:RequestTimeout", TestHost.RequestTime], folder.Path);
 
         Assert.Contains("responses: 2 hello NotFound", printed, StringComparison.Ordinal);
     }
 
     [GeneratedRegex(@"```cs(?:harp)?\n(.*?)app\.Run\(\);", RegexOptions.Singleline)]
     private static partial Regex UntilRun();
+
+    [GeneratedRegex(@"`dotnet (run app\.cs[^`]*)`")]
+    private static partial Regex Command();
 }

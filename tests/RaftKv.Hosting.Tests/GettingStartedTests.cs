@@ -57,8 +57,6 @@ public sealed partial class GettingStartedTests
         Directory.CreateDirectory(Path.Combine(project, "Data", "Migrations"));
         foreach (string source in sources)
             await File.WriteAllTextAsync(Path.Combine(project, source), "");
-        await File.WriteAllTextAsync(Path.Combine(Directory.CreateDirectory($"{project}/data/nodes/raftnode-1").FullName, "identity"), "");
-        await File.WriteAllTextAsync(Path.Combine(Directory.CreateDirectory($"{project}/data/nodes/.slots/raftnode-1").FullName, "LOCK"), "");
         await PackageFeed.RunAsync("git", ["init"], project);
         string visible = await PackageFeed.RunAsync(
             "git", ["-c", "core.ignoreCase=true", "ls-files", "--others", "--exclude-standard", ":(icase)data"], project);

@@ -81,7 +81,7 @@ public sealed class ObjectOperationTests
 
     private static async Task<WebApplication> StartAsync(TemporaryFolder folder, IPEndPoint peers)
     {
-        WebApplicationBuilder builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = folder.Path });
+        WebApplicationBuilder builder = WebApplication.CreateBuilder(TestHost.InDevelopment(folder));
         builder.Logging.ClearProviders();
         builder.WebHost.UseUrls("http://127.0.0.1:0");
         builder.Configuration.AddInMemoryCollection(new Dictionary<string, string?>

@@ -96,7 +96,7 @@ public sealed class ObjectTests
     {
         using TemporaryFolder folder = new();
         IPEndPoint address = FreePorts.Pick(1)[0];
-        WebApplicationBuilder builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = folder.Path });
+        WebApplicationBuilder builder = WebApplication.CreateBuilder(TestHost.InDevelopment(folder));
         builder.Logging.ClearProviders();
         builder.AddRaftKv(options => options.RequestTimeout = TimeSpan.FromMinutes(1)).AddObject<Bank, BankJson>("bank");
         builder.Services.AddEtcdApi().AddEtcdServer(address);

@@ -23,6 +23,7 @@ internal sealed class OperatedApplication : IAsyncDisposable
             ["RaftKv:Peers"] = _address,
             ["RaftKv:Listen"] = _address,
             ["RaftKv:Voters"] = "1",
+            ["RaftKv:DataDirectory"] = Path.Combine(_folder.Path, "data", "raftkv-1"),
             ["RaftKv:SharedSecret"] = HttpCluster.Secret,
             ["RaftKv:RequestTimeout"] = TestHost.RequestTime,
             ["RaftKv:LogSegmentBytes"] = "65536",

@@ -27,7 +27,7 @@ public sealed class QuotaTests
     {
         using TemporaryFolder folder = new();
         IPEndPoint address = FreePorts.Pick(1)[0];
-        WebApplicationBuilder builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = folder.Path });
+        WebApplicationBuilder builder = WebApplication.CreateBuilder(TestHost.InDevelopment(folder));
         builder.Logging.ClearProviders();
         builder.AddRaftKv(
             static options => (options.RequestTimeout, options.StoreBytesMax, options.HistoryBytesMax) = (TimeSpan.FromMinutes(1), 2 << 20, 0));

@@ -94,47 +94,40 @@ public sealed class StartTests
     }
 
     [Fact]
-    public async Task A_store_that_cannot_be_opened_stops_the_application_and_logs_the_reason()
+    public async Task A_store_that_cannot_open_lets_startup_finish_and_then_makes_Run_throw_the_reason()
     {
         using TemporaryFolder folder = new();
         using Socket taken = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         taken.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         taken.Listen();
-        await using TestHost host = TestHost.Build(folder, new() { ["RaftKv:Listen"] = $"{taken.LocalEndPoint}" }, builder => builder.AddRaftKv());
-        CancellationToken stopping = host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
-
-        await host.Host.StartAsync(TestContext.Current.CancellationToken);
-
-        await Until.True(() => stopping.IsCancellationRequested, "the application stops");
-        Assert.Single(host.Log.Lines, line => line.Contains("cannot be opened", StringComparison.Ordinal)
-            && line.Contains($"{taken.LocalEndPoint}: it is in use", StringComparison.Ordinal));
-        Assert.Equal(1, Environment.ExitCode);
-    }
-
-    [Fact]
-    public async Task A_store_that_cannot_open_stops_the_host_only_after_startup_has_finished()
-    {
-        using TemporaryFolder folder = new();
-        await using TestHost first = await TestHost.StartAsync(folder);
-        await first.Store.PutAsync("k", "v");
         TaskCompletionSource mayStart = new();
-        await using TestHost host = TestHost.Build(folder, [], builder =>
+        TestHost host = TestHost.Build(folder, new() { ["RaftKv:Listen"] = $"{taken.LocalEndPoint}" }, builder =>
         {
             builder.AddRaftKv();
             builder.Services.AddSingleton<IHostedService>(new SlowService(mayStart.Task));
         });
-        CancellationToken stopping = host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
-        Task start = host.Host.StartAsync(TestContext.Current.CancellationToken);
-        await Until.True(() => host.Log.Lines.Any(line => line.Contains("cannot be opened", StringComparison.Ordinal)), "it has tried");
-        await first.Store.PutAsync("k", "later");
+        Task run = host.Host.RunAsync();
+        await Until.True(() => host.Log.Warnings.Any(static line => line.EventId == 81), "it has tried");
 
         mayStart.SetResult();
 
-        await start;
-        await Until.True(() => stopping.IsCancellationRequested, "the application stops");
+        Assert.Equal(RaftKvError.AddressUnavailable, (await Assert.ThrowsAsync<RaftKvException>(() => run)).Error);
+        Assert.Contains($"{taken.LocalEndPoint}: it is in use", Assert.Single(host.Log.Warnings, static line => line.EventId == 81).Text,
+            StringComparison.Ordinal);
         Assert.Equal(1, Environment.ExitCode);
+    }
+
+    [Fact]
+    public async Task Startup_throws_if_another_process_has_the_directory()
+    {
+        using TemporaryFolder folder = new();
+        await using TestHost first = await TestHost.StartAsync(folder);
+        await using TestHost host = TestHost.Build(folder, [], builder => builder.AddRaftKv());
+
+        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => host.Host.StartAsync());
+
+        Assert.Equal(RaftKvError.DirectoryLocked, refusal.Error);
         Assert.Matches("in use.*RaftKv:KeepsTrying", Assert.Single(host.Log.Warnings, static line => line.EventId == 81).Text);
-        Assert.DoesNotContain(host.Log.Lines, static line => line.Contains("BackgroundService", StringComparison.Ordinal));
     }
 
     [Long]

@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -29,12 +30,17 @@ internal sealed class TestHost : IAsyncDisposable
     public static TestHost Build(TemporaryFolder folder, Dictionary<string, string?> settings, Action<HostApplicationBuilder> add)
     {
         LineLogger log = new();
-        HostApplicationBuilder builder = new(new HostApplicationBuilderSettings { ContentRootPath = folder.Path, DisableDefaults = true });
+        HostApplicationBuilder builder = new(
+            new HostApplicationBuilderSettings { ContentRootPath = folder.Path, DisableDefaults = true, EnvironmentName = Environments.Development });
         builder.Configuration.AddInMemoryCollection(settings);
         builder.Services.AddSingleton<ILoggerFactory>(log);
         add(builder);
         return new TestHost(builder.Build(), log);
     }
+
+    /// <summary>The options of a web application that needs no setting for its store.</summary>
+    public static WebApplicationOptions InDevelopment(TemporaryFolder contentRoot) =>
+        new() { ContentRootPath = contentRoot.Path, EnvironmentName = Environments.Development };
 
     /// <summary>Builds an application with one store and starts it.</summary>
     public static async Task<TestHost> StartAsync(TemporaryFolder folder, Action<HostApplicationBuilder>? add = null)

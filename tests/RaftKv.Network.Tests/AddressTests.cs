@@ -101,7 +101,8 @@ public sealed class AddressTests
         string[] addresses = [.. Enumerable.Range(1, 3).Select(static number => $"127.0.1.{number}:5000")];
         HostProcess[] Start() => [.. addresses.Select(address => host.Start(
             "dotnet", new Deployment(network, "orders").Program, $"--contentRoot={network.Folder}", $"--urls=http://{address}", "--UseHttpPort=true",
-            $"--RaftKv:Peers={string.Join(',', addresses)}", "--RaftKv:SharedSecret=the secret of the shop's replicas"))];
+            $"--RaftKv:Peers={string.Join(',', addresses)}", "--RaftKv:SharedSecret=the secret of the shop's replicas",
+            "--environment=Development"))];
 
         HostProcess[] first = Start();
         await Task.WhenAll(first.Select(static instance => instance.ReportsAsync("Bootstrapping cluster")));

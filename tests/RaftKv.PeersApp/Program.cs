@@ -33,4 +33,3 @@ app.MapGet("/events", static async (HttpContext context, IKeyValueStore store) =
         await context.Response.WriteAsync($"{batch.Events[^1].Current?.ValueText}\n");
 });
 await app.RunAsync();
-return Environment.ExitCode;

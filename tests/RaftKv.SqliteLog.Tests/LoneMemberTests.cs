@@ -250,6 +250,7 @@ public sealed class LoneMemberTests : IDisposable
     public async Task An_application_keeps_the_log_store_in_its_log_directory()
     {
         HostApplicationBuilder builder = new(new HostApplicationBuilderSettings { ContentRootPath = _folder.Path, DisableDefaults = true });
+        builder.Environment.EnvironmentName = Environments.Development;
         builder.AddRaftKv(options => (options.OpenLog, options.LogDirectory, options.RequestTimeout) = (Sqlite, "fast", Until.WaitLimit));
         using IHost host = builder.Build();
         await host.StartAsync();

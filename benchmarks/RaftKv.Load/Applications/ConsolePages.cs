@@ -30,7 +30,8 @@ internal sealed class ConsolePages : IMeasurement
         WebApplicationBuilder builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = directory });
         builder.Logging.ClearProviders();
         builder.WebHost.UseUrls("http://127.0.0.1:0");
-        builder.AddRaftKv(static options => options.RequestTimeout = TimeSpan.FromMinutes(1));
+        builder.AddRaftKv(options =>
+            (options.DataDirectory, options.Voters, options.RequestTimeout) = (directory, 1, TimeSpan.FromMinutes(1)));
         await using WebApplication app = builder.Build();
         app.MapRaftKvConsole("/raftkv").AllowAnonymous();
         await app.StartAsync();

@@ -59,7 +59,7 @@ internal sealed class Bench : IAsyncDisposable
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ContentRootPath = folder });
         builder.WebHost.UseKestrelCore().UseUrls($"http://127.0.0.1:{(route == Route.Console ? port : 0)}");
         builder.Services.AddRouting().AddHealthChecks().AddRaftKv();
-        Dictionary<string, string?> settings = new() { ["RaftKv:DataDirectory"] = Path.Combine(folder, "data") };
+        Dictionary<string, string?> settings = new() { ["RaftKv:DataDirectory"] = Path.Combine(folder, "data"), ["RaftKv:Voters"] = "1" };
         if (route == Route.Tool)
         {
             (settings["RaftKv:Members"], settings["RaftKv:Listen"]) = ($"1={bench._address}", bench._address);

@@ -25,8 +25,6 @@ internal static class NodeRegistration
             provider.GetService<IHostEnvironment>(),
             services.Where(static service => service.ServiceType == typeof(KeyValueStore))
                 .Select(store => provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(store.ServiceKey as string))));
-        services.AddSingleton(new RegisteredMember(static provider =>
-            NodeOptionsConverter.ToSharedOptions(provider.GetRequiredService<IOptionsMonitor<HostedNodeOptions>>().CurrentValue)));
         services.AddSingleton(provider => CreateMember(provider, directory => createMachine(provider, directory)));
         services.AddSingleton<IHostedService>(static provider => MemberLifetimeService.Create(
             provider, GetMember(provider), GetMember(provider).HostingOptions, new GuardedLogger<RaftNode>(provider)));

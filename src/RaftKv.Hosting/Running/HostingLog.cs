@@ -32,6 +32,9 @@ internal static partial class HostingLog
         "{Section}:InMemory is set, which is for tests: the store has one member, and all data is lost when the application stops")]
     public static partial void InMemory(ILogger logger, string section);
 
+    [LoggerMessage(780, LogLevel.Warning, "This member may open its data or join a cluster, but not start a new one, because {Reason}")]
+    public static partial void SettingsMissing(ILogger logger, string reason);
+
     [LoggerMessage(340, LogLevel.Warning, "{Work} is suspended on this replica, because SuspendBackgroundWork is set")]
     public static partial void Suspended(ILogger logger, string work);
 

@@ -14,14 +14,13 @@ internal static class MemberDirectorySelector
         IServiceProvider provider, RaftKvOptions options, Func<KeyValueStoreOptions, TMember> create, Func<TMember, Task> getCompletion)
     {
         ILoggerFactory? loggerFactory = provider.GetService<ILoggerFactory>();
-        StoreOptionsConverter converter = RaftKvOptionsValidator.CreateConverter(options, provider.GetService<IHostEnvironment>());
-        string? firstDirectory = options.Storage is null ? converter.FindDataDirectory() : null;
-        NewStoreChecks checks = new NewStoreInspector(provider, options, firstDirectory).CreateChecks();
+        IHostEnvironment? environment = provider.GetService<IHostEnvironment>();
+        StoreOptionsConverter converter = RaftKvOptionsValidator.CreateConverter(options, environment);
+        NewStoreChecks checks = options.NewStoreChecks = NewStoreRule.CreateChecks(options, environment);
         // A reservation creates files, which a start that will be refused must not leave behind.
-        DataDirectoryReservation? reservation = DataDirectoryReservation.CountDefaultDirectories(options) is > 1 and var defaultDirectoryCount
-            && (checks.DirectoryObjection is null || NewStoreInspector.FindDefaultStores(Path.GetDirectoryName(firstDirectory)!) is not [])
-                ? DataDirectoryReservation.ReserveFirstFree(firstDirectory!, defaultDirectoryCount)
-                : null;
+        DataDirectoryReservation? reservation = DataDirectoryReservation.CountDefaultDirectories(options) is > 1 and var count
+            ? DataDirectoryReservation.ReserveFirstFree(converter.FindDataDirectory(), count, mayCreate: checks.DirectoryObjection is null)
+            : null;
         options.DataDirectory ??= reservation?.Path;
         KeyValueStoreOptions convertedOptions = converter.CreateOptions(loggerFactory);
         convertedOptions.NewStoreChecks = checks;

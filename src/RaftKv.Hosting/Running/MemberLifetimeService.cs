@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -18,10 +19,18 @@ internal sealed class MemberLifetimeService(
     public static MemberLifetimeService Create(IServiceProvider provider, IHostedMember member, RaftKvOptions options, ILogger logger) => new(
         member, options, provider.GetService<IHostApplicationLifetime>(), provider.GetRequiredService<IOptions<HostOptions>>(), logger);
 
-    public Task StartingAsync(CancellationToken cancellationToken)
+    private bool StopsHostOnFailure => hostOptions.Value.BackgroundServiceExceptionBehavior == BackgroundServiceExceptionBehavior.StopHost;
+
+    /// <inheritdoc/>
+    /// <remarks>Throws the refusals that the settings and the directory decide. It waits neither for the log nor for other members.</remarks>
+    public async Task StartingAsync(CancellationToken cancellationToken)
     {
         StartOpening();
-        return Task.CompletedTask;
+        if (options is not { KeepsTrying: false, NewStoreChecks.DirectoryAccepted.Task: var accepted } || !StopsHostOnFailure)
+            return;
+        await Task.WhenAny(accepted, _openTask).WaitAsync(cancellationToken).ConfigureAwait(false);
+        if (!accepted.IsCompleted)
+            await _openTask.ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
@@ -68,27 +77,25 @@ internal sealed class MemberLifetimeService(
         {
             // The application is stopping.
         }
-        catch (Exception failure) when (hostOptions.Value.BackgroundServiceExceptionBehavior == BackgroundServiceExceptionBehavior.StopHost)
+        catch (Exception) when (StopsHostOnFailure)
         {
             // Set a nonzero exit code, because a process supervisor would not restart a process that exits with 0.
             if (Environment.ExitCode == 0)
                 Environment.ExitCode = 1;
             if (lifetime is null)
                 throw;
-            // Let startup finish first, because a canceled startup throws from Main. The wait is bounded, because startup may itself be waiting for
-            // the member.
+            // Let startup finish first, because Run would otherwise throw the cancellation instead of its cause. The wait is bounded, because startup
+            // may itself be waiting for the member.
             using (CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(lifetime.ApplicationStarted, stoppingToken))
                 await Task.Delay(StartupWaitMax, TimeProvider.System, linkedSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (failure is not RaftKvException || !_openTask!.IsFaulted)
-                throw;
-            // Stop without throwing. The reason is already logged, and the host would log it twice more with a stack trace.
-            lifetime.StopApplication();
+            throw;
         }
     }
 
     // Starts the leadership handover early, because the web server drains its requests first, which may last until the process is killed.
     private void StartLeadershipHandover() => _ = member.PrepareStopAsync(hostOptions.Value.ShutdownTimeout);
 
+    [MemberNotNull(nameof(_openTask))]
     private void StartOpening()
     {
         if (_openTask is not null)
@@ -108,6 +115,8 @@ internal sealed class MemberLifetimeService(
             try
             {
                 await member.OpenAsync().ConfigureAwait(false);
+                if (options.NewStoreChecks?.MissingSettings is { } missingSettings)
+                    HostingLog.SettingsMissing(logger, missingSettings);
                 member.LogOpened(logger);
                 return;
             }

@@ -1,5 +1,6 @@
 using System.Net;
 using RaftKv.Node;
+using RaftKv.Node.Start;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 
@@ -27,9 +28,10 @@ internal sealed class DataDirectoryReservation(string path, IStorageDirectory? l
     /// <summary>Reserves the first free directory of <c>name-1</c>, <c>name-2</c> and so on. Returns null if all are in use.</summary>
     /// <param name="firstPath">The default directory, whose name ends with <c>-1</c>.</param>
     /// <param name="count">The number of directories to try.</param>
-    public static DataDirectoryReservation? ReserveFirstFree(string firstPath, int count) => Enumerable.Range(1, count)
-        .Select(number => TryReserve($"{firstPath[..firstPath.LastIndexOf('-')]}-{number}")).FirstOrDefault(
-            static reservation => reservation is not null);
+    /// <param name="mayCreate">Whether to try directories that do not exist.</param>
+    public static DataDirectoryReservation? ReserveFirstFree(string firstPath, int count, bool mayCreate) => Enumerable.Range(1, count)
+        .Select(number => $"{firstPath[..firstPath.LastIndexOf('-')]}-{number}").Where(path => mayCreate || Directory.Exists(path))
+        .Select(TryReserve).FirstOrDefault(static reservation => reservation is not null);
 
     public void Dispose()
     {
@@ -42,9 +44,12 @@ internal sealed class DataDirectoryReservation(string path, IStorageDirectory? l
         (IStorageDirectory? lockDirectory, IDisposable? reservationLock) = (null, null);
         try
         {
-            lockDirectory = OsDirectory.Open(
-                System.IO.Path.Combine(System.IO.Path.GetDirectoryName(path)!, ".slots", System.IO.Path.GetFileName(path)));
+            using IStorageDirectory slots = OsDirectory.Open(System.IO.Path.Combine(System.IO.Path.GetDirectoryName(path)!, ".slots"));
+            lockDirectory = slots.OpenDirectory(System.IO.Path.GetFileName(path));
             reservationLock = lockDirectory.Lock();
+            // Only the holder of the first slot writes the file, because instances may start together.
+            if (path.EndsWith("-1", StringComparison.Ordinal))
+                GitIgnoreFile.Create(slots);
 
             // Check the directory's own lock too, because an earlier release or a tool uses a directory without reserving its slot.
             using IStorageDirectory dataDirectory = OsDirectory.Open(path);

@@ -7,10 +7,16 @@ internal sealed record NewStoreChecks
     /// <summary>What precedes an option's name in messages, such as <c>RaftKv:</c>.</summary>
     public string SettingPrefix { get; init; } = "";
 
-    /// <summary>Why the application probably has other replicas, even if its settings name none.</summary>
+    /// <summary>The part of <see cref="FindBootstrapObjection"/> that the settings decide, and that is therefore known without blocking.</summary>
+    public string? MissingSettings { get; init; }
+
+    /// <summary>Completes when neither the settings nor the directory refuse the start, or before a step that may wait for another machine.</summary>
+    public TaskCompletionSource? DirectoryAccepted { get; init; }
+
+    /// <summary>Which list of members is blank, as from an unset variable.</summary>
     public string? ReasonToExpectMembers { get; init; }
 
-    /// <summary>Objects to creating the data directory, because the member's data may be elsewhere.</summary>
+    /// <summary>Objects to creating the data directory, because its setting is blank.</summary>
     public string? DirectoryObjection { get; init; }
 
     /// <summary>Objects to bootstrapping, because the cluster seems to have existed before. The member may still join it. This may block.</summary>

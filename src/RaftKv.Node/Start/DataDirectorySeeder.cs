@@ -24,7 +24,8 @@ internal static class DataDirectorySeeder
     // An empty file that stays. It tells a cluster that was restored on purpose from one that was bootstrapped by accident.
     private const string SeededMarkerFileName = "restored";
 
-    private static readonly string[] IgnoredFiles = [DataDirectoryNames.LockFile, IncompleteMarkerFileName, IdentityFile.TemporaryFileName];
+    private static readonly string[] IgnoredFiles =
+        [DataDirectoryNames.LockFile, DataDirectoryNames.GitIgnoreFile, IncompleteMarkerFileName, IdentityFile.TemporaryFileName];
 
     /// <summary>Whether a directory was created from existing state. False if an earlier release did that.</summary>
     public static bool WasSeeded(IStorageDirectory root) => root.Exists(SeededMarkerFileName);

@@ -49,7 +49,7 @@ internal static class StartPolicy
     /// </remarks>
     public static StartPlan PlanNewDirectory(NewDirectoryFacts facts) => facts switch
     {
-        // Next step: correct the working directory, or set DataDirectory.
+        // The setting for the directory is blank. Next step: set DataDirectory.
         { MayBeMisplaced: true } => new(Refuse, MisplacedDirectory),
 
         // Each replica would be a cluster of its own. Next step: set Peers, or set Voters to 1.

@@ -34,6 +34,7 @@ internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
     private readonly DeletedFileMonitor? _deletedFileMonitor;
     private readonly LogSpaceMonitor _logSpaceMonitor;
     private ITimer? _tickTimer;
+    private bool _hasWarnedOfOneVoter;
 
     /// <summary>Creates a host over an open directory and log, and owns them from then on. Nothing runs before <see cref="Start"/>.</summary>
     public HostRuntime(
@@ -273,6 +274,9 @@ internal sealed class HostRuntime : IHostMetricsSource, ILinkHost
         // not grow with the cluster.
         if (Discovery is not null)
             Transport.SetAlwaysConnectedPeers(configuration.IsVoter(_self) ? [.. configuration.Members().Where(configuration.IsVoter)] : []);
+        // Voters=1 may be left over from the time when the application had one replica.
+        if (Options is { UsesDiscovery: true, Voters: 1 } && !configuration.Learners.IsEmpty && !Interlocked.Exchange(ref _hasWarnedOfOneVoter, true))
+            NodeLog.OneVoterBesideLearners(Logger, _self, Options.NewStoreChecks.SettingPrefix);
     }
 
     /// <summary>Undoes <see cref="OnConfigurationChanged"/> for a group that has stopped, or has failed to open.</summary>

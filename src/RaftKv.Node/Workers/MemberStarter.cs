@@ -25,11 +25,18 @@ internal static class MemberStarter
             DirectoryFacts facts = StartFactReader.ReadDirectory(directory.Root, options);
             if (StartPolicy.PlanDirectory(facts) is { IsRefusal: true } refusal)
                 throw StartRefusals.ForDirectory(refusal.Reason, facts, directory.Root, options);
+            // The application's log store may be a database on another machine.
+            if (options.OpenLog is not null)
+                options.NewStoreChecks.DirectoryAccepted?.TrySetResult();
+            bool needsGitIgnore = options.Storage is null && GitIgnoreFile.HidesNothingElseIn(directory.Root);
             directory.OpenLogLocation(options);
             StartPlan operationPlan = ForceNewClusterOperation.ResumeIfInterrupted(directory, facts, options);
             StartPlan logPlan = directory.PlanLog(StartFactReader.CountOtherMembers(options, directory.Identity));
             if (logPlan.Reason == StartReason.LostLog)
                 directory.RecordLostLog();
+            if (needsGitIgnore)
+                GitIgnoreFile.Create(directory.Root);
+            options.NewStoreChecks.DirectoryAccepted?.TrySetResult();
             return OpenResources(options, directory, operationPlan.Then(logPlan), openedResources);
         }
         catch
@@ -111,6 +118,9 @@ internal static class MemberStarter
             return;
         if (plan.IsRefusal)
             throw StartRefusals.ForNewDirectory(plan.Reason, options);
+        // Any other objection comes from the backup target.
+        if (options.NewStoreChecks.MissingSettings is null)
+            options.NewStoreChecks.DirectoryAccepted?.TrySetResult();
         ThrowIfBootstrapIsObjectedTo(options);
     }
 

@@ -66,7 +66,8 @@ public sealed class ThrowingObserverTests
         builder.Environment.ApplicationName = "Application";
         builder.WebHost.UseUrls("http://127.0.0.1:0");
         builder.Logging.ClearProviders().SetMinimumLevel(LogLevel.Trace).AddProvider(observers);
-        builder.Services.AddSingleton(runs).AddRaftKv(options => (options.DataDirectory, options.RequestTimeout) = (folder.Path, Until.WaitLimit))
+        builder.Services.AddSingleton(runs)
+            .AddRaftKv(options => (options.DataDirectory, options.Voters, options.RequestTimeout) = (folder.Path, 1, Until.WaitLimit))
             .AddJob<CountingJob>("count", TimeSpan.FromSeconds(1)).AddQueueMetrics("queue");
         builder.Services.AddEtcdApi().AddEtcdServer(address);
         await using WebApplication app = builder.Build();

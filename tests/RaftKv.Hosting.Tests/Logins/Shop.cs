@@ -102,7 +102,7 @@ internal sealed class Shop(Link link, int size) : IAsyncDisposable
         {
             options.NodeId = replica + 1;
             options.Members = string.Join(',', peers.Select(static (address, at) => $"{at + 1}={address}"));
-            options.DataDirectory = $"{replica}";
+            options.DataDirectory = Path.Combine(_folder.Path, $"{replica}");
             options.SharedSecret = HttpCluster.Secret;
             options.RequestTimeout = RequestTimeout;
             options.LogSegmentBytes = 1 << 20;

@@ -97,7 +97,8 @@ public sealed class CounterRolloutTests : IDisposable
         [
             program, $"--urls=http://{_ports[replica]}", $"--SalesUrl=http://{_ports[6]}/{replica}", "--RaftNode:ElectionTicks=60",
             $"--RaftNode:Peers={string.Join(',', _ports.Skip(3).Take(3))}", $"--RaftNode:Listen={_ports[3 + replica]}",
-            $"--RaftNode:DataDirectory=data{replica}", $"--RaftNode:ActivatesFormats={!isNew}", $"--RaftNode:RequestTimeout={TestHost.RequestTime}",
+            "--environment=Development", $"--RaftNode:DataDirectory=data{replica}", $"--RaftNode:ActivatesFormats={!isNew}",
+            $"--RaftNode:RequestTimeout={TestHost.RequestTime}",
             "--Logging:LogLevel:Microsoft=Warning", "--Logging:Console:FormatterName=simple", "--Logging:Console:FormatterOptions:SingleLine=true",
         ];
         ProcessStartInfo start = new("dotnet", arguments)

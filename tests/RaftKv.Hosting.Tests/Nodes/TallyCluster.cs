@@ -26,7 +26,7 @@ internal sealed class TallyCluster(bool usesHttpPort) : IAsyncDisposable
 
     public async Task StartAsync(int index, byte[]? backup = null)
     {
-        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new() { ContentRootPath = _folder.Path });
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(TestHost.InDevelopment(_folder));
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(usesHttpPort ? _ports[index] : new(IPAddress.Loopback, 0)));
         string peers = string.Join(',', _ports.AsEnumerable());
         builder.Configuration.AddInMemoryCollection(usesHttpPort

@@ -26,7 +26,7 @@ public sealed class FullQueueTests
     {
         using TemporaryFolder folder = new();
         IPEndPoint address = FreePorts.Pick(1)[0];
-        WebApplicationBuilder builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = folder.Path });
+        WebApplicationBuilder builder = WebApplication.CreateBuilder(TestHost.InDevelopment(folder));
         builder.Logging.ClearProviders();
         builder.AddRaftKv(static options => (options.RequestTimeout, options.StoreBytesMax) = (Until.WaitLimit, 1 << 20));
         builder.Services.AddEtcdApi().AddEtcdServer(address);

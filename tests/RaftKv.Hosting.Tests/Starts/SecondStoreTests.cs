@@ -1,5 +1,5 @@
-using System.Diagnostics;
 using System.Net;
+using System.Text;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -12,46 +12,108 @@ namespace RaftKv.Hosting.Tests.Starts;
 /// <summary>Settings that would create a second, empty store. Source: docs/reference/hosting.md, "When a new store is refused".</summary>
 public sealed class SecondStoreTests : IDisposable
 {
-    private const string Pod = "KUBERNETES_SERVICE_HOST=127.0.0.1";
+    private const string Development = "environment=Development";
+    private const int SettingsMissing = 780;
+    private const int OneVoterBesideLearners = 781;
 
     private readonly TemporaryFolder _folder = new();
 
     public void Dispose() => _folder.Dispose();
 
+    // In the settings, ~ is the absolute path of the content root.
     [Theory]
-    [InlineData("RaftKv:Peers=", "RaftKv:Peers is blank.*RaftKv:Voters to 1")]
-    [InlineData("RaftKv:Members=", "RaftKv:Members is blank")]
-    [InlineData("RaftKv:Members=,", "RaftKv:Members is blank")]
-    [InlineData("RaftKv:JoinThrough= RaftKv:NodeId=2", "RaftKv:JoinThrough is blank")]
-    [InlineData("RaftKv:DataDirectory= RaftKv:Voters=1", "RaftKv:DataDirectory is blank")]
+    [InlineData("", "\"RaftKv\": { \"DataDirectory\": \".+\", \"Voters\": 1 }.*remove Voters.*Development.*RaftKv:InMemory")]
+    [InlineData("environment=Staging", "outside the Development environment")]
+    [InlineData("RaftKv:Voters=1", "\"DataDirectory\"")]
+    [InlineData("RaftKv:Voters=1 RaftKv:DataDirectory=data", "absolute path")]
+    [InlineData("RaftKv:DataDirectory=~/store", "/store\", \"Voters\": 1 }")]
+    [InlineData("RaftKv:Restore:Folder=~/backups", "\"Voters\": 1")]
+    [InlineData("RaftKv:Members=1=127.0.0.1:1 RaftKv:NodeId=1", "{ \"DataDirectory\": \"[^\"]+\" }")]
+    [InlineData("RaftNode:Voters=1", "\"RaftNode\": { \"DataDirectory\".*RaftNode:InMemory")]
+    [InlineData("RaftNode:DataDirectory=~/node", "\"Voters\": 1")]
+    [InlineData("RaftKv:Peers= RaftKv:DataDirectory=~/store", "RaftKv:Peers is blank.*RaftKv:Voters to 1")]
+    [InlineData("RaftKv:Peers= " + Development, "RaftKv:Peers is blank")]
+    [InlineData("RaftKv:Members=, " + Development, "RaftKv:Members is blank")]
+    [InlineData("RaftKv:JoinThrough= RaftKv:NodeId=2 " + Development, "RaftKv:JoinThrough is blank")]
+    [InlineData("RaftKv:DataDirectory= " + Development, "RaftKv:DataDirectory is blank")]
     [InlineData("RaftKv:DataDirectory= RaftKv:Peers=127.0.0.1:1,127.0.0.1:2", "RaftKv:DataDirectory is blank")]
-    [InlineData(Pod, "Kubernetes.*RaftKv:Peers.*RaftKv:Voters to 1")]
-    [InlineData("RaftNode:Peers=", "RaftNode:Peers is blank")]
-    [InlineData("RaftNode:DataDirectory=", "RaftNode:DataDirectory is blank")]
-    [InlineData("RaftNode:Voters=3 " + Pod, "Kubernetes.*RaftNode:Voters to 1")]
-    public async Task A_new_store_that_may_lack_a_setting_is_refused_before_anything_is_written(string settings, string message)
+    [InlineData("RaftNode:Peers= " + Development, "RaftNode:Peers is blank")]
+    [InlineData("RaftNode:DataDirectory= " + Development, "RaftNode:DataDirectory is blank")]
+    public async Task Startup_refuses_a_new_store_that_lacks_a_setting_before_anything_is_written(string settings, string message)
     {
-        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync(settings));
+        await using TestHost host = Build(settings);
+
+        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => host.Host.StartAsync());
 
         Assert.Matches(message, refusal.Message);
         Assert.Empty(Directory.EnumerateFileSystemEntries(_folder.Path));
     }
 
     [Theory]
-    [InlineData("RaftKv:Peers= RaftKv:Voters=1")]
-    [InlineData("RaftKv:Peers= RaftKv:Members=1=127.0.0.1:1 RaftKv:NodeId=1")]
-    [InlineData("RaftKv:Peers= RaftKv:DataDirectory= RaftKv:InMemory=true " + Pod)]
-    [InlineData("RaftKv:JoinThrough=")]
-    [InlineData("RaftKv:Voters=1 " + Pod)]
-    [InlineData("environment=Development " + Pod)]
-    public Task A_store_that_is_single_on_purpose_is_created(string settings) => OpenAsync(settings);
+    [InlineData(Development)]
+    [InlineData("RaftKv:DataDirectory=~/store RaftKv:Voters=1")]
+    [InlineData("RaftKv:DataDirectory=~/store RaftKv:Voters=1 RaftKv:Peers=")]
+    [InlineData("RaftKv:DataDirectory=~/store RaftKv:Members=1=127.0.0.1:1 RaftKv:NodeId=1")]
+    [InlineData("RaftKv:Peers= RaftKv:DataDirectory= RaftKv:InMemory=true")]
+    [InlineData("RaftKv:JoinThrough= " + Development)]
+    [InlineData("RaftNode:DataDirectory=~/node RaftNode:Voters=1")]
+    public async Task A_store_is_created_without_a_warning_if_the_application_says_where_and_with_whom(string settings) =>
+        Assert.DoesNotContain(SettingsMissing, await StartAndStopAsync(settings));
 
     [Fact]
-    public async Task An_existing_store_opens_with_the_settings_that_refuse_a_new_one()
+    public async Task The_settings_of_the_refusal_create_a_store_when_they_are_pasted()
     {
-        await OpenAsync("");
+        string path = Path.Combine(_folder.Path, "billing");
+        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => StartAsync(null));
 
-        Assert.Equal(3, await OpenAsync("RaftKv:Peers= RaftKv:DataDirectory= " + Pod));
+        await StartAsync($"{{ {refusal.Message.Split("Add ")[1].Split(" to appsettings.json")[0]} }}");
+
+        Assert.True(File.Exists(Path.Combine(path, "identity")));
+
+        async Task StartAsync(string? json)
+        {
+            HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+            if (json is null)
+                builder.Configuration["RaftKv:Clusters:billing:DataDirectory"] = path;
+            else
+                builder.Configuration.AddJsonStream(new MemoryStream(Encoding.UTF8.GetBytes(json)));
+            builder.AddRaftKv("billing", static options => options.LogSegmentBytes = 65536);
+            using IHost host = builder.Build();
+            await host.Services.GetRequiredKeyedService<KeyValueStore>("billing").StartAsync();
+        }
+    }
+
+    [Theory]
+    [InlineData("RaftKv:Peers= RaftKv:DataDirectory=")]
+    [InlineData("RaftKv:Voters=1")]
+    [InlineData("RaftNode:Voters=3")]
+    public async Task An_existing_member_opens_and_warns_with_the_settings_that_refuse_a_new_one(string settings)
+    {
+        await StartAndStopAsync($"{settings[..settings.IndexOf(':', StringComparison.Ordinal)]}:Voters=3 {Development}");
+
+        Assert.Contains(SettingsMissing, await StartAndStopAsync(settings));
+    }
+
+    [Fact]
+    public async Task Startup_throws_if_the_directory_belongs_to_another_cluster()
+    {
+        await StartAndStopAsync("RaftKv:DataDirectory=~/store RaftKv:Voters=1");
+        await using TestHost host = Build("RaftKv:DataDirectory=~/store RaftKv:Voters=1 RaftKv:ClusterId=other");
+
+        Assert.Equal(RaftKvError.WrongDirectory, (await Assert.ThrowsAsync<RaftKvException>(() => host.Host.StartAsync())).Error);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_application_that_keeps_trying_or_ignores_failures_starts_despite_a_refusal(bool keepsTrying)
+    {
+        await using TestHost host = Build($"RaftKv:KeepsTrying={keepsTrying}", builder => builder.Services.Configure<HostOptions>(options =>
+            options.BackgroundServiceExceptionBehavior = keepsTrying ? default : BackgroundServiceExceptionBehavior.Ignore));
+
+        await host.Host.StartAsync();
+
+        await Until.True(() => host.Store.Status.Fault?.Message.Contains("Voters", StringComparison.Ordinal) == true, "the reason is reported");
     }
 
     [Theory]
@@ -84,87 +146,52 @@ public sealed class SecondStoreTests : IDisposable
         Assert.Contains(message, refusal.Message, StringComparison.Ordinal);
     }
 
-    [Theory]
-    [InlineData("RaftKv:Voters=1", "RaftKv:ClusterId=shop", "raftkv-1")]
-    [InlineData("RaftKv:Voters=1", "RaftKv:NodeId=2", "raftkv-1")]
-    [InlineData("RaftNode:ClusterId=bank", "RaftNode:ClusterId=shop", "bank-1")]
-    public async Task A_setting_that_changes_the_default_directory_is_refused_beside_the_old_store(string before, string after, string oldStore)
-    {
-        await OpenAsync(before);
-        string[] files = Directory.GetFileSystemEntries(_folder.Path, "*", SearchOption.AllDirectories);
-
-        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync(after));
-
-        Assert.Matches($"{oldStore}.*ClusterId.*DataDirectory", refusal.Message);
-        Assert.Equal(files, Directory.GetFileSystemEntries(_folder.Path, "*", SearchOption.AllDirectories));
-    }
-
-    [Fact]
-    public async Task A_second_store_a_second_replica_and_a_configured_directory_are_created_beside_a_store()
-    {
-        await OpenAsync("");
-
-        await OpenAsync("RaftKv:DataDirectory=data/chosen");
-        await OpenAsync("", storeKey: "billing");
-        await OpenAsync($"RaftKv:NodeId=2 RaftKv:Members=2={FreePorts.Pick(1)[0]}", storeKey: "billing", opensKeyed: false);
-    }
-
     [Long]
     [Fact]
-    public async Task A_replica_beside_an_unused_store_bootstraps_no_cluster_but_joins_one()
+    public async Task An_empty_replica_without_a_directory_setting_bootstraps_no_cluster_but_joins_one()
     {
-        await OpenAsync("");
         IReadOnlyList<IPEndPoint> addresses = FreePorts.Pick(2);
-        string shared = $"RaftKv:ClusterId=shop RaftKv:Voters=1 RaftKv:SharedSecret={HttpCluster.Secret.Replace(' ', '-')}";
+        string shared = $"RaftKv:Voters=1 RaftKv:SharedSecret={HttpCluster.Secret.Replace(' ', '-')}";
         await using (TestHost alone = Build($"{shared} RaftKv:Peers={addresses[0]}"))
         {
-            await alone.Store.StartAsync();
-            await Until.True(() => alone.Store.Status is { IsReady: true } || Says(alone, "raftkv-1"), "the replica has decided");
+            await alone.Host.StartAsync();
+            await Until.True(() => alone.Store.Status is { IsReady: true } || Says(alone, "\"DataDirectory\""), "the replica has decided");
             Assert.False(alone.Store.Status.IsReady);
         }
-        await using TestHost first = Build($"{shared} RaftKv:Peers={addresses[1]} RaftKv:DataDirectory=elsewhere");
+        await using TestHost first = Build($"{shared} RaftKv:Peers={addresses[1]} RaftKv:DataDirectory=~/elsewhere");
         await first.Store.PutAsync("greeting", "hello");
+        Assert.DoesNotContain(first.Log.Warnings, static line => line.EventId == OneVoterBesideLearners);
 
         await using TestHost second = Build($"{shared} RaftKv:Peers={addresses[1]} RaftKv:Listen={addresses[0]}");
 
         Assert.Equal("hello", (await second.Store.GetAsync("greeting"))?.ValueText);
+        Assert.Single(first.Log.Warnings, static line => line.EventId == OneVoterBesideLearners);
 
         static bool Says(TestHost host, string text) => host.Store.Status.NotReadyReason?.Contains(text, StringComparison.Ordinal) == true;
     }
 
-    [Long]
-    [Fact]
-    public async Task A_program_that_is_restarted_from_another_working_directory_creates_no_second_store()
+    [Theory]
+    [InlineData("RaftKv:Voters=1", "data/raftkv-1")]
+    [InlineData("RaftNode:Voters=1", "data/nodes/raftnode-1")]
+    [InlineData("RaftKv:DataDirectory=Data", "")]
+    [InlineData("RaftKv:DataDirectory=.", "")]
+    [InlineData("RaftKv:Backup:Folder=backups", "data/raftkv-1")]
+    public async Task Only_a_directory_that_holds_nothing_but_a_member_gets_a_gitignore_file(string settings, string folder)
     {
-        string project = Path.Combine(_folder.Path, "Shop");
-        string program = Directory.CreateDirectory(Path.Combine(project, "bin", "Debug")).FullName;
-        string elsewhere = Directory.CreateDirectory(Path.Combine(_folder.Path, "elsewhere")).FullName;
-        await File.WriteAllTextAsync(Path.Combine(project, "Shop.csproj"), "");
-        foreach (string file in Directory.GetFiles(Path.Combine(AppContext.BaseDirectory, "FailingApp")))
-            File.Copy(file, Path.Combine(program, Path.GetFileName(file)));
+        await File.WriteAllTextAsync(Path.Combine(_folder.Path, "Program.cs"), "");
 
-        await RequireRefusalAsync(elsewhere, "working directory");
-        Assert.Equal(0, (await RunAsync(project)).ExitCode);
-        await RequireRefusalAsync(program, Path.Combine(project, "data"));
-        await RequireRefusalAsync(elsewhere, Path.Combine(project, "data"), "--Directory=data/nodes/raftnode-1");
-        Assert.Equal(0, (await RunAsync(elsewhere, "--Directory=other")).ExitCode);
+        await StartAndStopAsync($"{settings} {Development}");
 
-        Task<(int ExitCode, string Output)> RunAsync(string workingDirectory, params string[] arguments) => Programs.RunAsync(
-            new ProcessStartInfo("dotnet") { WorkingDirectory = workingDirectory },
-            [Path.Combine(program, "RaftKv.FailingApp.dll"), "--RaftNode:ClusterId=raftnode", "--RaftNode:LogSegmentBytes=65536", .. arguments]);
-
-        async Task RequireRefusalAsync(string workingDirectory, string text, params string[] arguments)
-        {
-            (int exitCode, string output) = await RunAsync(workingDirectory, arguments);
-            Assert.True(exitCode != 0 && output.Contains(text, StringComparison.Ordinal), output);
-            Assert.False(Directory.Exists(Path.Combine(workingDirectory, "data")));
-        }
+        Assert.Equal(
+            folder == "" ? [] : [Path.GetFullPath(Path.Combine(_folder.Path, folder, ".gitignore"))],
+            Directory.GetFiles(_folder.Path, ".gitignore", SearchOption.AllDirectories));
     }
 
-    private TestHost Build(string settings, string? storeKey = null)
+    private TestHost Build(string settings, Action<HostApplicationBuilder>? add = null)
     {
         Dictionary<string, string?> values = settings.Split(' ', StringSplitOptions.RemoveEmptyEntries)
-            .Select(static setting => setting.Split('=', 2)).ToDictionary(static parts => parts[0], string? (parts) => parts[1]);
+            .Select(static setting => setting.Split('=', 2))
+            .ToDictionary(static parts => parts[0], string? (parts) => parts[1].Replace("~", _folder.Path, StringComparison.Ordinal));
         bool isNode = settings.StartsWith("RaftNode", StringComparison.Ordinal);
         values[$"{(isNode ? "RaftNode" : "RaftKv")}:RequestTimeout"] = TestHost.RequestTime;
         values[$"{(isNode ? "RaftNode" : "RaftKv")}:LogSegmentBytes"] = "65536";
@@ -175,22 +202,19 @@ public sealed class SecondStoreTests : IDisposable
                 builder.AddRaftNode(static (_, _) => new Tally());
             else
                 builder.AddRaftKv();
-            if (storeKey is not null)
-                builder.AddRaftKv(storeKey);
+            add?.Invoke(builder);
         });
     }
 
-    // Opens one member before the host starts, when the application's other stores have not been resolved. Returns the revision of a write.
-    private async Task<long> OpenAsync(string settings, string? storeKey = null, bool opensKeyed = true)
+    // Returns the IDs of the warnings.
+    private async Task<int[]> StartAndStopAsync(string settings)
     {
-        await using TestHost host = Build(settings, storeKey);
-        if (host.Services.GetService<Hosting.Nodes.NodeMember>() is { } node)
+        TestHost host = Build(settings);
+        await using (host)
         {
-            await node.OpenAsync();
-            return 0;
+            await host.Host.StartAsync();
+            await Until.True(() => host.Log.Lines.Any(static line => line.Contains(" is open: ", StringComparison.Ordinal)), "the member is open");
         }
-        KeyValueStore store = host.Services.GetRequiredKeyedService<KeyValueStore>(opensKeyed ? storeKey : null);
-        await store.StartAsync();
-        return settings.Contains("Peers=127", StringComparison.Ordinal) ? 0 : (await store.PutAsync("greeting", "hello")).Revision;
+        return [.. host.Log.Warnings.Select(static line => line.EventId)];
     }
 }

@@ -134,7 +134,8 @@ internal sealed class ExampleReplicas : IDisposable
         [
             Path.Combine("bin", "Example.dll"), $"--urls=http://{_ports[3 + replica]}", "--Logging:LogLevel:Default=Warning",
             "--Logging:Console:FormatterName=simple", "--Logging:Console:FormatterOptions:SingleLine=true",
-            $"--RaftKv:Peers={string.Join(',', _ports.Take(3))}", $"--RaftKv:Listen={_ports[replica]}", $"--RaftKv:DataDirectory=data-{replica}",
+            $"--RaftKv:Peers={string.Join(',', _ports.Take(3))}", $"--RaftKv:Listen={_ports[replica]}",
+            $"--RaftKv:DataDirectory={Path.Combine(_folder.Path, $"data-{replica}")}",
             $"--Orleans:Name=silo-{replica}", "--Orleans:Endpoints:AdvertisedIPAddress=127.0.0.1",
             $"--Orleans:Endpoints:SiloPort={_ports[6 + replica].Port}", $"--Orleans:Endpoints:GatewayPort={_ports[9 + replica].Port}",
         ];

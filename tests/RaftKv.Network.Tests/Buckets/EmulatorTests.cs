@@ -171,7 +171,8 @@ public sealed class EmulatorTests(Emulators emulators) : IClassFixture<Emulators
         return
         [
             .. Enumerable.Range(1, 3).Select(i => emulators.Start(
-                "dotnet", Deployment.CurrentProgram, $"--contentRoot={root}", $"--urls=http://127.0.0.1:{8000 + i}", $"--RaftKv:DataDirectory={i}",
+                "dotnet", Deployment.CurrentProgram, $"--contentRoot={root}", $"--urls=http://127.0.0.1:{8000 + i}",
+                $"--RaftKv:DataDirectory={Path.Combine(root, $"{i}")}",
                 "--RaftKv:Peers=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003", $"--RaftKv:Listen=127.0.0.1:{7000 + i}",
                 "--RaftKv:Backup:Interval=200ms", "--Logging:LogLevel:Microsoft.AspNetCore=None")),
         ];

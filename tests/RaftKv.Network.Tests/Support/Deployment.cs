@@ -17,6 +17,9 @@ internal sealed class Deployment(TestNetwork network, string name, bool usesHttp
     /// <summary>More settings for every pod.</summary>
     public string[] Arguments { get; init; } = [];
 
+    /// <summary>Whether the volume is the content root, and <c>DataDirectory</c> is not set.</summary>
+    public bool UsesDefaultDirectories { get; init; }
+
     public static string CurrentProgram => Path.Combine(AppContext.BaseDirectory, "RaftKv.PeersApp.dll");
 
     public string VolumeOf(string pod) => Path.Combine(network.Folder, name, pod);
@@ -37,10 +40,12 @@ internal sealed class Deployment(TestNetwork network, string name, bool usesHttp
     {
         _published.Add(host);
         Publish();
+        string path = VolumeOf(volume ?? host.Name);
         ProcessStartInfo start = new("dotnet",
         [
             Program, $"--urls=http://*:{Pod.HttpPort}", $"--UseHttpPort={usesHttpPort}", $"--RaftKv:Peers={Peers}",
-            "--RaftKv:SharedSecret=the secret of the shop's replicas", $"--RaftKv:DataDirectory={VolumeOf(volume ?? host.Name)}",
+            "--RaftKv:SharedSecret=the secret of the shop's replicas",
+            UsesDefaultDirectories ? $"--contentRoot={Directory.CreateDirectory(path).FullName}" : $"--RaftKv:DataDirectory={path}",
             "--Logging:LogLevel:Microsoft.AspNetCore=None", "--Logging:Console:FormatterName=simple",
             "--Logging:Console:FormatterOptions:SingleLine=true", "--Logging:Console:FormatterOptions:TimestampFormat=mm:ss.fff ",
             .. Arguments, .. arguments,

@@ -72,7 +72,8 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
         builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, Addresses[member - 1]));
         builder.AddRaftKv(options =>
         {
-            (options.DataDirectory, options.SharedSecret, options.RequestTimeout) = ($"{member}", Secret, Until.WaitLimit);
+            options.DataDirectory = Path.Combine(_folder.Path, $"{member}");
+            (options.SharedSecret, options.RequestTimeout) = (Secret, Until.WaitLimit);
             (options.CheckpointBytes, options.LogSegmentBytes, options.LogBytesKeptMax) = (64 * 1024, 64 * 1024, 0);
             // The last members have nobody to hand over to.
             options.StopTimeout = TimeSpan.FromSeconds(0.2);
