@@ -92,7 +92,7 @@ public abstract class MemberOptionsBase
 
     /// <summary>With <see cref="Peers"/>, how many replicas vote, and how many are needed to bootstrap a cluster. The others are learners.</summary>
     /// <value>Default 3, which tolerates one failure; 5 tolerates two. An odd number from 1 to 9, the same on all replicas.</value>
-    /// <remarks>Without other members, 1 confirms that a new single store is intended. Remove that setting when you add <see cref="Peers"/>.</remarks>
+    /// <remarks>Without other members, 1 confirms that a new single store is intended. Remove it when you add <see cref="Peers"/>.</remarks>
     public int Voters { get; set; } = 3;
 
     /// <summary>
