@@ -148,7 +148,7 @@ public sealed class MvccStore : IDisposable
     public MvccWriteTransaction BeginWrite()
     {
         _treeStore.ThrottleWriter(_options.CheckpointBytes);
-        return BeginUnthrottledWrite();
+        return _treeStore.HandToApplication(BeginUnthrottledWrite());
     }
 
     /// <summary>Begins a read transaction, which is a snapshot of the last committed batch.</summary>
@@ -241,8 +241,11 @@ public sealed class MvccStore : IDisposable
     /// <exception cref="StorageException">
     /// The checkpoint failed, so the batches after <see cref="Durable"/> may be lost. The store is closed all the same.
     /// </exception>
+    /// <exception cref="InvalidOperationException">A write transaction did not end within 3 seconds. The store stays open.</exception>
     public void Dispose()
     {
+        // This comes first, because the shrinker's thread may be waiting for the same transaction.
+        _treeStore.WriteLock.WaitForApplication(ofAnyThread: true);
         IdleShrinker.Dispose();
         _treeStore.Dispose();
     }

@@ -51,6 +51,8 @@ internal sealed class TreeStore : IDisposable
 
     public TreeWriter Writer { get; }
 
+    public StoreWriteLock WriteLock => _writeLock;
+
     public TreeFileShrinker Shrinker { get; }
 
     /// <summary>Opens the store of a directory, making an empty one when there is none.</summary>
@@ -190,6 +192,7 @@ internal sealed class TreeStore : IDisposable
     /// <summary>Begins the one write transaction, waiting for the one before to end.</summary>
     public TreeTransaction BeginWrite()
     {
+        _writeLock.WaitForApplication();
         _writeLock.Enter();
         try
         {
@@ -204,9 +207,18 @@ internal sealed class TreeStore : IDisposable
         }
     }
 
+    /// <summary>Call this with a new write transaction that a public method returns. It matters only after <see cref="Guard"/>.</summary>
+    public T HandToApplication<T>(T transaction)
+    {
+        if (_checkpointsOnDispose)
+            _writeLock.MarkHeldByApplication();
+        return transaction;
+    }
+
     /// <inheritdoc cref="FileSpaceAllocator.TryPreallocateHeadroom"/>
     public bool TryPreallocateHeadroom()
     {
+        _writeLock.WaitForApplication();
         _writeLock.Enter();
         try
         {

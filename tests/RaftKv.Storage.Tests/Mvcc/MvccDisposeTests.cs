@@ -82,6 +82,70 @@ public sealed class MvccDisposeTests
         AssertDisposesWithoutWriting(store);
     }
 
+    [Fact]
+    public void Dispose_with_an_open_write_transaction_throws_and_succeeds_after_the_transaction()
+    {
+        MvccStore store = Open();
+        Commit(store);
+        MvccWriteTransaction batch = null!;
+
+        AssertGivesUp(store.TreeStore, () => batch = store.BeginWrite(), store.Dispose);
+        // After an await, the caller is on another thread than the one that began the transaction.
+        AssertGivesUp(store.TreeStore, static () => { }, store.Dispose);
+
+        batch.Dispose();
+        store.Dispose();
+        _disk.Crash();
+        using MvccStore reopened = Open();
+        Assert.True(reopened.TryGet("key"u8, out _));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_store_without_versions_does_not_wait_forever_for_its_write_transaction_either(bool isBulkLoad)
+    {
+        BTreeStore store = BTreeStore.Open(_disk.Root, cacheBytes: 1 << 20);
+        IDisposable transaction = null!;
+
+        AssertGivesUp(store.TreeStore, () => transaction = isBulkLoad ? store.BeginBulkLoad() : store.BeginWrite(), store.Dispose, store.Checkpoint);
+
+        transaction.Dispose();
+        store.Dispose();
+    }
+
+    [Fact]
+    public void A_call_that_would_wait_for_the_write_transaction_of_its_own_thread_throws()
+    {
+        MvccStore store = Open();
+        Commit(store);
+        MvccWriteTransaction batch = null!;
+
+        AssertGivesUp(
+            store.TreeStore, () => batch = store.BeginWrite(),
+            store.Checkpoint, () => store.BeginWrite(), () => store.BeginBackup(), () => store.Check(), () => store.KeepHeadroom());
+
+        batch.Commit(new StorePosition(1, 8));
+        store.Checkpoint();
+        Assert.Equal(new StorePosition(1, 8), store.Durable);
+        store.Dispose();
+    }
+
+    private static void AssertGivesUp(TreeStore store, Action begin, params Action[] calls)
+    {
+        store.WriteLock.ApplicationWaitMillisecondsMax = 1;
+        Exception?[] failures = [];
+        Thread thread = new(() =>
+        {
+            begin();
+            failures = [.. calls.Select(Record.Exception)];
+        }) { IsBackground = true };
+        thread.Start();
+
+        Assert.True(thread.Join(TimeSpan.FromSeconds(20)), "The call hangs.");
+        Assert.All(failures, static failure => Assert.Matches("write transaction", Assert.IsType<InvalidOperationException>(failure).Message));
+    }
+
     private static void Commit(MvccStore store)
     {
         using MvccWriteTransaction batch = store.BeginWrite();

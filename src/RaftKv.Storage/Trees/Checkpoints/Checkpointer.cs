@@ -44,6 +44,7 @@ internal sealed class Checkpointer(
     /// <summary>Waits for the running checkpoint and the writer, and blocks both until <see cref="ResumeWritesAndCheckpoints"/>.</summary>
     public void SuspendWritesAndCheckpoints()
     {
+        writeLock.WaitForApplication();
         _checkpointLock.Wait();
         writeLock.Enter();
     }
@@ -86,6 +87,7 @@ internal sealed class Checkpointer(
     /// <summary>Makes everything published so far durable.</summary>
     public void Checkpoint()
     {
+        writeLock.WaitForApplication();
         _checkpointLock.Wait();
         try
         {

@@ -61,11 +61,11 @@ public sealed class BTreeStore : IDisposable
     }
 
     /// <summary>Begins a write transaction, after the previous one has ended.</summary>
-    public BTreeWriteTransaction BeginWrite() => new(TreeStore);
+    public BTreeWriteTransaction BeginWrite() => TreeStore.HandToApplication(new BTreeWriteTransaction(TreeStore));
 
     /// <summary>Begins a bulk load into the empty store, after the previous write transaction has ended.</summary>
     /// <exception cref="InvalidOperationException">The store has entries.</exception>
-    public BTreeBulkLoad BeginBulkLoad() => new(TreeStore);
+    public BTreeBulkLoad BeginBulkLoad() => TreeStore.HandToApplication(new BTreeBulkLoad(TreeStore));
 
     /// <summary>Begins a read transaction, which is a snapshot of the committed data.</summary>
     public BTreeReadTransaction BeginRead() => new(TreeStore);
@@ -107,5 +107,10 @@ public sealed class BTreeStore : IDisposable
 
     /// <summary>Makes everything committed durable, and closes the store. If a flush has failed earlier, it only closes the store.</summary>
     /// <exception cref="StorageException">The checkpoint failed, so the commits since the last one may be lost. The store is closed.</exception>
-    public void Dispose() => TreeStore.Dispose();
+    /// <exception cref="InvalidOperationException">A write transaction did not end within 3 seconds. The store stays open.</exception>
+    public void Dispose()
+    {
+        TreeStore.WriteLock.WaitForApplication(ofAnyThread: true);
+        TreeStore.Dispose();
+    }
 }
