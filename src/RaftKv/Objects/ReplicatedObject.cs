@@ -18,11 +18,13 @@ public sealed class ReplicatedObject<TState> : IDisposable
     private readonly ObjectHostServices _host;
     private readonly ObjectCodec<TState> _codec;
     private readonly ObjectReplicaRunner<TState> _runner;
+    private readonly SharedStateDetector<TState> _sharedStateDetector;
 
     internal ReplicatedObject(ObjectReplicaScheduler scheduler, string name, ObjectCodec<TState> codec)
     {
         (_host, Name, _codec) = (scheduler.HostServices, name, codec);
         _runner = new ObjectReplicaRunner<TState>(scheduler, new ObjectKeyLayout(name), codec);
+        _sharedStateDetector = new SharedStateDetector<TState>(codec.StateTypeInfo);
     }
 
     /// <summary>The name that identifies the object on all replicas.</summary>
@@ -49,6 +51,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// <see cref="RaftKvError.FormatNotActive"/>: a running replica cannot read the command yet; nothing was sent.
     /// </exception>
     /// <exception cref="ArgumentException">The command cannot be serialized and read again, or is too large; nothing was sent.</exception>
+    /// <exception cref="InvalidOperationException">The result is the state, or one of its mutable members. The command took effect.</exception>
     public ValueTask<TResult> ExecuteAsync<TResult>(ICommand<TState, TResult> command, CancellationToken cancellationToken = default) =>
         new(SendCommandAsync(
             command, static (commandCopy, state) => ((ICommand<TState, TResult>)commandCopy!).Apply(state), hasResult: true, cancellationToken));
@@ -63,6 +66,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// <param name="query">Reads the state while commands wait. It must not change the state, or return an object that commands change.</param>
     /// <param name="serializable">Whether to read this replica's state, which may be stale but needs no quorum. The default is false.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="InvalidOperationException">The result is the state itself, or one of its mutable members.</exception>
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     public async ValueTask<TResult> QueryAsync<TResult>(
         Func<TState, TResult> query, bool serializable = false, CancellationToken cancellationToken = default)
@@ -77,6 +81,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
         {
             Revision = serializable ? 0 : Math.Max(1, _host.RevisionSignal.Revision),
             StartedAt = startedAt,
+            SharedStateDetector = _sharedStateDetector,
         };
         call.RegisterCancellation(cancellationToken);
         _runner.RunOrQueueQuery(call);
@@ -96,7 +101,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
             (bool Exists, TResult Value) queryResult = default;
             try
             {
-                queryResult = await QueryAsync(RunQuery, serializable: true, cancellationToken).ConfigureAwait(false);
+                queryResult = (true, await QueryAsync(RunQuery, serializable: true, cancellationToken).ConfigureAwait(false));
             }
             catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(failure))
             {
@@ -106,10 +111,10 @@ public sealed class ReplicatedObject<TState> : IDisposable
                 yield return queryResult.Value;
             await nextChangeTask.OrCanceled(cancellationToken).ConfigureAwait(false);
 
-            (bool, TResult) RunQuery(TState state)
+            TResult RunQuery(TState state)
             {
                 nextChangeTask = _runner.NextChangeTask;
-                return (true, query(state));
+                return query(state);
             }
         }
     }
@@ -152,6 +157,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
             SerializedCommand = bytes,
             DeserializedCommand = commandCopy,
             ExpectsResult = hasResult,
+            SharedStateDetector = _sharedStateDetector,
         };
         call.RegisterCancellation(cancellationToken);
         _runner.Sender.EnqueueCall(call);

@@ -92,6 +92,6 @@ public sealed class RetentionTests(Homes homes) : IClassFixture<Homes>
         CallbackSerializer serializer = new(static _ => { });
         using ReplicatedObject<StringBuilder> replica = store.OpenObject("object", serializer);
         await replica.ExecuteAsync(serializer.Command());
-        return await replica.QueryAsync(static state => state);
+        return (await replica.QueryAsync(static state => new[] { state }))[0];
     }
 }

@@ -44,11 +44,11 @@ public sealed partial class ObjectLimitTests
     public void A_command_rejected_by_its_validation_does_not_copy_the_state() => SimulatedMember.Run(async member =>
     {
         using ReplicatedObject<Bank> bank = Open(member.Store);
-        Bank before = await bank.QueryAsync(state => state);
+        Bank before = (await bank.QueryAsync(state => new[] { state }))[0];
 
         await Assert.ThrowsAsync<KeyNotFoundException>(async () => await bank.ExecuteAsync(new Empty("nobody")));
 
-        Assert.Same(before, await bank.QueryAsync(state => state));
+        Assert.True(await bank.QueryAsync(state => state == before));
     });
 
     [Long]

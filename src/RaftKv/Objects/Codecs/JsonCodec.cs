@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 
 namespace RaftKv.Objects;
 
@@ -16,6 +17,8 @@ internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : O
     public override ObjectSchema Schema => contract.Schema;
 
     public override ReadOnlyMemory<byte> SchemaBytes => contract.SchemaBytes;
+
+    public override JsonTypeInfo StateTypeInfo => contract.StateTypeInfo;
 
     public override string? SerializationWarnings => contract.SerializationWarnings;
 

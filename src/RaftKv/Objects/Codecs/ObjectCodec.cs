@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization.Metadata;
+
 namespace RaftKv.Objects;
 
 /// <summary>Serializes the state and the commands of one replica. It is called from several threads.</summary>
@@ -8,6 +10,9 @@ internal abstract class ObjectCodec<TState>(Type serializerType)
     public virtual ObjectSchema? Schema => null;
 
     public virtual ReadOnlyMemory<byte> SchemaBytes => default;
+
+    /// <summary>The state's JSON contract, or null for a custom serializer.</summary>
+    public virtual JsonTypeInfo? StateTypeInfo => null;
 
     /// <inheritdoc cref="ObjectJsonContract{TState}.SerializationWarnings"/>
     public virtual string? SerializationWarnings => null;

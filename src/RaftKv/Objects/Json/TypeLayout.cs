@@ -99,7 +99,7 @@ internal sealed class TypeLayout
         || type.GetMethod(nameof(Equals), [typeof(object)])?.DeclaringType is { } declaringType && declaringType != typeof(object);
 
     // Arrays in an immutable record count as read-only, because a `with` expression routinely shares them between copies.
-    private static bool IsReadOnlyType(Type declaredType, bool isOwnerImmutable) => (declaredType.IsArray && isOwnerImmutable)
+    public static bool IsReadOnlyType(Type declaredType, bool isOwnerImmutable) => (declaredType.IsArray && isOwnerImmutable)
         || (declaredType is { IsInterface: true, Namespace: "System.Collections.Generic" }
             && (declaredType.Name.StartsWith("IReadOnly", StringComparison.Ordinal) || declaredType.Name == "IEnumerable`1"));
 

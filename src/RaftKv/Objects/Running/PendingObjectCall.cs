@@ -82,6 +82,12 @@ internal sealed class PendingObjectCall<TState, TResult>(object? query, Func<obj
     private readonly ExecutionContext? _queryContext = query is null ? null : ExecutionContext.Capture();
     private TResult? _result;
 
+    // Kept apart from a failure of Apply, because only this replica looks at the result, and the command takes effect on all.
+    private Exception? _resultRefusal;
+
+    /// <summary>Checks the result, or null if the result is not the application's.</summary>
+    public SharedStateDetector<TState>? SharedStateDetector { get; init; }
+
     public Task<TResult> Task => _completion.Task;
 
     public override bool IsCompleted => _completion.Task.IsCompleted;
@@ -92,10 +98,11 @@ internal sealed class PendingObjectCall<TState, TResult>(object? query, Func<obj
     {
         using AmbientContext.Scope ambient = AmbientContext.Enter(_queryContext);
         _result = run(command ?? query, state);
+        _resultRefusal = SharedStateDetector?.FindRefusal(state, _result, command);
     }
 
     protected override void SetOutcome(Exception? failure) =>
-        _ = failure is null ? _completion.TrySetResult(_result!) : _completion.TrySetException(failure);
+        _ = (failure ?? _resultRefusal) is { } error ? _completion.TrySetException(error) : _completion.TrySetResult(_result!);
 
     protected override void Cancel(CancellationToken token) => _completion.TrySetCanceled(token);
 }
