@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using ZiggyCreatures.Caching.Fusion.Locking;
 
@@ -10,6 +11,10 @@ namespace RaftKv.Caching;
 internal sealed class CacheKeyLocker : IFusionCacheMemoryLocker
 {
     private readonly Dictionary<string, (SemaphoreSlim Semaphore, int CallerCount)> _locksByKey = [];
+    private readonly ConcurrentDictionary<string, HeldLock> _heldLocks = new();
+
+    /// <summary>Completes when the current holder of a key's lock, if there is one, has released it.</summary>
+    public Task WhenReleased(string key) => _heldLocks.TryGetValue(key, out HeldLock? held) ? held.Released.Task : Task.CompletedTask;
 
     public async ValueTask<object?> AcquireLockAsync(
         string cacheName, string cacheInstanceId, string operationId, string key, TimeSpan timeout, ILogger? logger, CancellationToken token)
@@ -18,7 +23,7 @@ internal sealed class CacheKeyLocker : IFusionCacheMemoryLocker
         HeldLock? held = null;
         try
         {
-            return held = await semaphore.WaitAsync(timeout, token).ConfigureAwait(false) ? new HeldLock(key) : null;
+            return held = await semaphore.WaitAsync(timeout, token).ConfigureAwait(false) ? _heldLocks[key] = new HeldLock(key) : null;
         }
         finally
         {
@@ -33,8 +38,11 @@ internal sealed class CacheKeyLocker : IFusionCacheMemoryLocker
 
     public void ReleaseLock(string cacheName, string cacheInstanceId, string operationId, string key, object? lockObj, ILogger? logger)
     {
-        if ((lockObj as HeldLock)?.TakeKey() is { } heldKey)
-            AdjustCallerCount(heldKey, -1).Release();
+        // A second release does nothing.
+        if (lockObj is not HeldLock held || !held.Released.TrySetResult())
+            return;
+        _heldLocks.TryRemove(held.Key, out _);
+        AdjustCallerCount(held.Key, -1).Release();
     }
 
     public void Dispose()
@@ -56,9 +64,8 @@ internal sealed class CacheKeyLocker : IFusionCacheMemoryLocker
 
     private sealed class HeldLock(string key)
     {
-        private string? _key = key;
+        public string Key => key;
 
-        /// <summary>Returns the key only once, so that a second release does nothing.</summary>
-        public string? TakeKey() => Interlocked.Exchange(ref _key, null);
+        public TaskCompletionSource Released { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 }

@@ -8,7 +8,8 @@ namespace RaftKv.Caching;
 /// HybridCacheComparisonTests covers.
 /// </summary>
 internal sealed class FusionHybridCacheAdapter(
-    IFusionCache cache, CacheTagEntryInitializer tagInitializer, HybridCacheEntryPolicy policy, CacheValueSerializer serializer)
+    IFusionCache cache, CacheTagEntryInitializer tagInitializer, HybridCacheEntryPolicy policy, CacheValueSerializer serializer,
+    RunningFactoryTracker runningFactories)
     : HybridCache, IDisposable
 {
     private static readonly FusionCacheEntryOptions RemoveOnAllReplicasOptions =
@@ -119,11 +120,16 @@ internal sealed class FusionHybridCacheAdapter(
                 context.Options.SkipMemoryCacheWrite = sharedOutcome.IsCompletedSuccessfully;
                 return await sharedOutcome.ConfigureAwait(false);
             }
+            RunningFactoryTracker.RunningFactory running = runningFactories.Begin(context.Key, context.Tags);
             Task<T> factoryTask = RunFactoryAsync(token);
             await ((Task)factoryTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            // Do not share the outcome of a canceled call, because that would fail the other callers.
-            if (!token.IsCancellationRequested)
-                _coalescer.ShareOutcome(key, call.Flags, factoryTask);
+            // After an invalidation, only this caller gets the outcome. The waiting calls may have begun later.
+            context.Options.SkipMemoryCacheWrite |= !runningFactories.TryComplete(running, () =>
+            {
+                // Do not share the outcome of a canceled call, because that would fail the other callers.
+                if (!token.IsCancellationRequested)
+                    _coalescer.ShareOutcome(key, call.Flags, factoryTask);
+            });
             T value = await factoryTask.ConfigureAwait(false);
             policy.TryApplyOptions(context.Options, entryContext is null ? options : HybridCacheEntryPolicy.OptionsOf(entryContext), value);
             return value;
@@ -139,6 +145,7 @@ internal sealed class FusionHybridCacheAdapter(
         if (!policy.AcceptsKey<T>(key))
             return;
         bool fitsInCache = true;
+        await runningFactories.InvalidateKeyAsync(key).ConfigureAwait(false);
         if (CacheValueSerializer.IsImmutable<T>())
             await SetLocallyAsync(value).ConfigureAwait(false);
         else
@@ -152,17 +159,17 @@ internal sealed class FusionHybridCacheAdapter(
     }
 
     public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default) =>
-        WaitForInvalidationAsync(StartRemoval(key), cancellationToken);
+        WaitForInvalidationAsync(RemoveOneKeyAsync(key), cancellationToken);
 
     // Starts all removals at once. The base class removes keys sequentially, so later keys would stay cached while one removal waits for the store.
     public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
-        WaitForInvalidationAsync(Task.WhenAll((keys ?? []).Select(StartRemoval)), cancellationToken);
+        WaitForInvalidationAsync(Task.WhenAll((keys ?? []).Select(RemoveOneKeyAsync)), cancellationToken);
 
     public override ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
-        WaitForInvalidationAsync(StartRemovalByTag(tag), cancellationToken);
+        WaitForInvalidationAsync(RemoveOneTagAsync(tag), cancellationToken);
 
     public override ValueTask RemoveByTagAsync(IEnumerable<string> tags, CancellationToken cancellationToken = default) =>
-        WaitForInvalidationAsync(Task.WhenAll((tags ?? []).Select(StartRemovalByTag)), cancellationToken);
+        WaitForInvalidationAsync(Task.WhenAll((tags ?? []).Select(RemoveOneTagAsync)), cancellationToken);
 
     public void Dispose() => cache.Dispose();
 
@@ -174,13 +181,22 @@ internal sealed class FusionHybridCacheAdapter(
         ? cache.GetOrDefaultAsync<T>(key, default, options: null, token)
         : cache.GetOrSetAsync(key, default(T), PeekOptions, tags: null, token);
 
-    private Task StartRemoval(string key) => cache.RemoveAsync(key, RemoveOnAllReplicasOptions, CancellationToken.None).AsTask();
-
-    // Uses Clear for the wildcard tag, because FusionCache's RemoveByTag("*") takes effect only on the other replicas.
-    private Task StartRemovalByTag(string tag) => tag == "*" ? cache.ClearAsync(allowFailSafe: true).AsTask() : RemoveOneTagAsync(tag);
+    private async Task RemoveOneKeyAsync(string key)
+    {
+        await runningFactories.InvalidateKeyAsync(key).ConfigureAwait(false);
+        await cache.RemoveAsync(key, RemoveOnAllReplicasOptions, CancellationToken.None).ConfigureAwait(false);
+    }
 
     private async Task RemoveOneTagAsync(string tag)
     {
+        // Uses Clear for the wildcard tag, because FusionCache's RemoveByTag("*") takes effect only on the other replicas.
+        if (tag == "*")
+        {
+            await runningFactories.InvalidateAllAsync().ConfigureAwait(false);
+            await cache.ClearAsync(allowFailSafe: true).ConfigureAwait(false);
+            return;
+        }
+        await runningFactories.InvalidateTagAsync(tag).ConfigureAwait(false);
         await tagInitializer.EnsureEntryAsync(tag).ConfigureAwait(false);
         await cache.RemoveByTagAsync(tag).ConfigureAwait(false);
     }

@@ -8,14 +8,22 @@ namespace RaftKv.Caching;
 /// FusionCache's own <c>Clear</c> cannot do this. It only records a time, and each later read of an older entry then removes that entry from the
 /// distributed cache and from all replicas. So this class simulates the notifications that may have been missed.
 /// </remarks>
-internal sealed class LocalCacheInvalidator(IFusionCache cache, FusionCacheOptions options, KeyTrackingMemoryCache memoryCache)
+internal sealed class LocalCacheInvalidator(
+    IFusionCache cache, FusionCacheOptions options, KeyTrackingMemoryCache memoryCache, RunningFactoryTracker? runningFactories)
 {
     private const string SenderId = "RaftKv";
 
     private static readonly FusionCacheEntryOptions DistributedOnlyOptions = new() { SkipMemoryCacheRead = true, SkipMemoryCacheWrite = true };
 
+    /// <summary>Call this before FusionCache gets a notification. A replica also receives its own, which it has already applied.</summary>
+    public Task InvalidateFactoriesAsync(BackplaneMessage message) => runningFactories is null || message.SourceId == cache.InstanceId
+        ? Task.CompletedTask
+        : runningFactories.InvalidatePrefixedKeyAsync(message.CacheKey!);
+
     public async Task InvalidateAllAsync(Func<BackplaneMessage, ValueTask> deliverMessage, CancellationToken token)
     {
+        if (runningFactories is not null)
+            await runningFactories.InvalidateAllAsync().ConfigureAwait(false);
         // Expire each entry, which keeps it as a fail-safe value. With a distributed cache, which has that value, remove the entry instead. A removal
         // works with the earliest timestamp, so it does not cancel the writes that FusionCache's auto-recovery has yet to retry.
         foreach (string key in memoryCache.ListKeys())

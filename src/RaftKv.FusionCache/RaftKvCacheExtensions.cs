@@ -16,7 +16,8 @@ public static class RaftKvCacheExtensions
     private const string DefaultPrefix = "backplane/";
 
     private delegate void AttachBackplaneAction(
-        IServiceProvider provider, IFusionCache cache, FusionCacheOptions options, KeyTrackingMemoryCache keyTrackingCache);
+        IServiceProvider provider, IFusionCache cache, FusionCacheOptions options, KeyTrackingMemoryCache keyTrackingCache,
+        RunningFactoryTracker? runningFactories);
 
     /// <summary>Adds a <see cref="HybridCache"/> whose sets, removals and removals by tag invalidate the copies on all other replicas.</summary>
     /// <param name="builder">The store.</param>
@@ -40,11 +41,13 @@ public static class RaftKvCacheExtensions
             bool hasSizeLimit = provider.GetRequiredService<IOptions<MemoryCacheOptions>>().Value.SizeLimit is not null;
             KeyTrackingMemoryCache keyTrackingCache = new(
                 hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
-            FusionCache cache = new(options, keyTrackingCache, new GuardedLogger<FusionCache>(provider), new CacheKeyLocker());
-            attachBackplane(provider, cache, options, keyTrackingCache);
+            CacheKeyLocker locker = new();
+            FusionCache cache = new(options, keyTrackingCache, new GuardedLogger<FusionCache>(provider), locker);
+            RunningFactoryTracker runningFactories = new(options, locker);
+            attachBackplane(provider, cache, options, keyTrackingCache, runningFactories);
             CacheValueSerializer serializer = new(provider);
             HybridCacheEntryPolicy policy = new(provider, serializer, hasSizeLimit, LoggerOf(provider));
-            return new FusionHybridCacheAdapter(cache, new CacheTagEntryInitializer(cache, options), policy, serializer);
+            return new FusionHybridCacheAdapter(cache, new CacheTagEntryInitializer(cache, options), policy, serializer, runningFactories);
         });
         // Adds Microsoft's options, memory cache and serializers. It keeps the HybridCache that is already registered.
         builder.Services.AddHybridCache();
@@ -80,7 +83,8 @@ public static class RaftKvCacheExtensions
                 keyTrackingCache
                     ?? throw new InvalidOperationException(
                         $"The backplane of the cache '{cache.CacheName}' cannot be set up, because SetupOptionsAction was replaced after "
-                            + "WithRaftKvBackplane. Call WithRaftKvBackplane last.")));
+                            + "WithRaftKvBackplane. Call WithRaftKvBackplane last."),
+                runningFactories: null));
     }
 
     private static Func<IServiceProvider, IMemoryCache?> GetMemoryCacheFactory(IFusionCacheBuilder builder)
@@ -101,13 +105,13 @@ public static class RaftKvCacheExtensions
         // Notifications contain cache keys.
         services.AddSingleton(new ConfidentialPrefix(prefix, storeKey));
         DefaultHistoryLimitService.Add(services, _ => storeKey);
-        return (provider, cache, options, keyTrackingCache) =>
+        return (provider, cache, options, keyTrackingCache, runningFactories) =>
         {
             IKeyValueStore store = provider.GetKeyedService<IKeyValueStore>(storeKey) ?? throw new InvalidOperationException(
                 $"No store is registered for the backplane of the cache '{cache.CacheName}'. Call AddRaftKv or AddRaftKvClient. "
                 + "If the store is a keyed service, pass its key as storeKey.");
             TimeProvider time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
-            LocalCacheInvalidator invalidator = new(cache, options, keyTrackingCache);
+            LocalCacheInvalidator invalidator = new(cache, options, keyTrackingCache, runningFactories);
             CacheTagEntryInitializer tagInitializer = new(cache, options);
             new StoreBackplane(IsolatedDecorator.Around(store), prefix, cache, invalidator, tagInitializer, time, LoggerOf(provider)).AttachToCache();
         };

@@ -163,6 +163,7 @@ internal sealed partial class StoreBackplane(
                 // Reset if the previous value is not the last one received, as when a watch resumes on a cluster with another history.
                 if (HaveSameRevisionAndValue(change.Previous, _lastReceivedPair) && ParseMessage(change.Current) is { } message)
                 {
+                    await invalidator.InvalidateFactoriesAsync(message).ConfigureAwait(false);
                     await tagInitializer.EnsureEntryIfTagKeyAsync(message.CacheKey!).ConfigureAwait(false);
                     // Use the local time. FusionCache compares it with its entries' timestamps, which all come from the local clock if there is no
                     // second level.

@@ -73,6 +73,85 @@ public sealed class InvalidationTests : IDisposable
         Assert.Null(await PeekAsync(cache, "a"));
     }
 
+    [Theory]
+    [InlineData("key", false)]
+    [InlineData("key", true)]
+    [InlineData("keys", false)]
+    [InlineData("set", false)]
+    [InlineData("set", true)]
+    [InlineData("tag", false)]
+    [InlineData("tag", true)]
+    [InlineData("all", false)]
+    [InlineData("all", true)]
+    [InlineData("reset", true)]
+    public async Task The_value_of_a_factory_that_overlaps_an_invalidation_is_not_served_afterwards(string invalidation, bool isOnOtherReplica)
+    {
+        await using TestStore test = await TestStore.StartAsync();
+        HybridCache cache = await ReplicaAsync(test.Store);
+        HybridCache sender = isOnOtherReplica ? await ReplicaAsync(test.Store) : cache;
+        await FillAsync(cache, "marker");
+        TaskCompletionSource<string> oldRead = new();
+        ValueTask<string> overlapping = cache.GetOrCreateAsync("role", _ => new ValueTask<string>(oldRead.Task), ForADay, ["roles"]);
+
+        await (invalidation switch
+        {
+            "key" => sender.RemoveAsync("role"),
+            "keys" => sender.RemoveAsync(["other", "role"]),
+            "set" => sender.SetAsync("role", "user"),
+            "tag" => sender.RemoveByTagAsync("roles"),
+            "all" => sender.RemoveByTagAsync("*"),
+            _ => new ValueTask(test.Member.PutAsync(Assert.Single(await test.KeysAsync()), "unreadable").AsTask()),
+        });
+        await sender.RemoveAsync("marker");
+        await Until.True(async () => await PeekAsync(cache, "marker") is null, "the invalidation has arrived");
+        ValueTask<string> later = cache.GetOrCreateAsync("role", _ => ValueTask.FromResult("user"), ForADay);
+        oldRead.SetResult("admin");
+
+        Assert.Equal("admin", await overlapping);
+        Assert.Equal("user", await later);
+        Assert.Equal("user", await PeekAsync(cache, "role"));
+    }
+
+    [Fact]
+    public async Task The_value_of_a_factory_is_cached_despite_invalidations_of_other_keys_and_tags()
+    {
+        await using TestStore test = await TestStore.StartAsync();
+        (HybridCache cache, HybridCache sender) = (await ReplicaAsync(test.Store), await ReplicaAsync(test.Store));
+        await FillAsync(cache, "marker");
+        await cache.RemoveAsync("role");
+        TaskCompletionSource<string> read = new();
+        ValueTask<string> running = cache.GetOrCreateAsync("role", _ => new ValueTask<string>(read.Task), ForADay, ["roles"]);
+
+        await cache.RemoveByTagAsync("role");
+        await sender.RemoveAsync(["roles", "marker"]);
+        await Until.True(async () => await PeekAsync(cache, "marker") is null, "the invalidations have arrived");
+        read.SetResult("admin");
+        await running;
+
+        Assert.Equal("admin", await PeekAsync(cache, "role"));
+    }
+
+    [Fact]
+    public async Task A_removal_while_the_value_of_a_factory_is_being_stored_removes_that_value()
+    {
+        await using TestStore test = await TestStore.StartAsync();
+        using PausingMemoryCache memory = new("role");
+        HybridCache cache = Build(
+            test.Store,
+            services => new RaftKvBuilder(
+                services.AddSingleton<IMemoryCache>(memory).Configure<MemoryCacheOptions>(options => options.SizeLimit = 1 << 20))
+                .AddHybridCache())
+            .GetRequiredService<HybridCache>();
+        Task fill = Task.Run(async () => await cache.GetOrCreateAsync("role", _ => ValueTask.FromResult("admin")));
+        await Until.True(() => memory.HasPaused || fill.IsCompleted, "the value is being stored");
+
+        ValueTask removal = cache.RemoveAsync("role");
+        memory.Resume();
+        await Task.WhenAll(fill, removal.AsTask());
+
+        Assert.Null(await PeekAsync(cache, "role"));
+    }
+
     [Fact]
     public async Task A_canceled_request_and_a_sender_with_a_slow_clock_still_invalidate()
     {
