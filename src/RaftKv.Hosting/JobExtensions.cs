@@ -99,7 +99,9 @@ public static class JobExtensions
                 nameof(missed), missed, $"The job '{name}' has an invalid setting for missed runs. Use MissedRuns.RunOnce or MissedRuns.RunAll.");
         if (timeout < TimeSpan.FromMilliseconds(1) || timeout > TimeSpan.FromDays(30))
             throw new ArgumentException($"The job '{name}' has an invalid timeout of {timeout:c}. Use 1 ms to 30 days, or null for no limit.");
+        // Only a registration is refused for two readings. A schedule that an earlier release stored stays in effect during a deployment.
         return JobSchedule.TryCreate(scheduleDefinition, out JobSchedule? schedule, out string? error)
+            && (error = new CronSyntaxAnalyzer(scheduleDefinition.Cron ?? "").DescribeTwoReadings()) is null
             ? new JobDefinition(name, schedule, missed, timeout)
             : throw new ArgumentException($"The job '{name}' has an invalid schedule. {error}");
     }

@@ -93,8 +93,9 @@ internal sealed class JobScheduler(
         ScheduleDefinition definition = job.Schedule.Definition;
         string dueTimes = job.Schedule.DescribeNextDueTimes(clock.GetUtcNow());
         JobLog.Scheduled(logger, job.Name, definition, dueTimes);
-        foreach (string ambiguity in new CronSyntaxAnalyzer(definition.Cron ?? "").FindAmbiguities())
-            JobLog.Ambiguous(logger, job.Name, definition.Cron, ambiguity);
+        // Without a question mark, Quartz itself rejects the expression, and other schedulers with six fields number the days as Cronos does.
+        if (new CronSyntaxAnalyzer(definition.Cron ?? "") is { HasSecondsField: true, DependsOnWeekdayNumbering: true })
+            JobLog.Ambiguous(logger, job.Name, definition.Cron, $"{CronSyntaxAnalyzer.WeekdayNumbering} Use names such as MON-FRI.");
     }
 
     // A read that an attempt began may return after the scheduler's next read.
