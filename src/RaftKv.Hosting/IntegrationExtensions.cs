@@ -84,6 +84,7 @@ public static class IntegrationExtensions
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         StoreConfigurationProvider configurationProvider = new();
         configuration.Add(configurationProvider);
+        AsyncValidatingOptionsRegistration.Add(builder.Services);
         SettingsCatchUpTracker catchUpTracker = new(builder.Key, prefix);
         builder.Services.AddSingleton(catchUpTracker).AddSingleton(new LiveSettingsPrefix(prefix, builder.Key));
         // The service key tells the reporters of several prefixes apart.

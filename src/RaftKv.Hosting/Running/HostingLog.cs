@@ -57,6 +57,11 @@ internal static partial class HostingLog
         "A service that the options {Options} depend on threw {ExceptionType} when it was disposed. The live settings are not affected")]
     public static partial void OptionsDependencyNotDisposed(ILogger logger, string options, string exceptionType);
 
+    [LoggerMessage(755, LogLevel.Warning,
+        "The options {Options} have an asynchronous validator, and creating them after a change of the configuration threw {ExceptionType}. Their "
+        + "last valid instance stays in use until the next change")]
+    public static partial void OptionsKeptAfterReload(ILogger logger, string options, string exceptionType);
+
     [LoggerMessage(395, LogLevel.Warning,
         "IDistributedCache.{Method} was called synchronously. With a client or UseHttpPort, many such calls starve the thread pool and time out, and "
         + "sessions then appear empty. Use the asynchronous methods, and await Session.LoadAsync before you use a session")]

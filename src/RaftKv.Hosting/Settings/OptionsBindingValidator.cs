@@ -23,45 +23,43 @@ internal sealed class OptionsBindingValidator(
     public IEnumerable<BoundOptions> ListOptions() =>
         _changeTokenSourceTypes.SelectMany(type => ListNames(type).Select(name => new BoundOptions(type, name))).Distinct();
 
-    /// <summary>Returns why the options cannot be created from the settings, or null if they can.</summary>
+    /// <summary>Creates the options from the settings, and returns everything that was thrown meanwhile.</summary>
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Options are classes, which share their generic code.")]
     [UnconditionalSuppressMessage("Trimming", "IL2055", Justification = "Whoever binds options keeps their constructor.")]
-    public SettingsFailure? FindFailure(BoundOptions options, SettingValues settings, ConfigurationReads reads)
+    public BindingAttempt Bind(BoundOptions options, SettingValues settings, ConfigurationReads reads)
     {
-        // A new scope creates fresh snapshots, and does not affect the options that the application uses.
+        // A new scope does not affect the options that the application uses.
         AsyncServiceScope scope = services.CreateAsyncScope();
         int threadId = Environment.CurrentManagedThreadId;
-        SettingsFailure? conversionFailure = null;
-        // In a collection, the binder catches its own exception and drops the element. Only this event shows that.
+        BindingAttempt attempt = new();
+        // In a collection, the binder catches every exception and drops the element. Only this event shows that.
         AppDomain.CurrentDomain.FirstChanceException += OnThrown;
         try
         {
             // Native AOT may be unable to instantiate this type. That fails with any settings, so the failure is never attributed to a setting.
-            Type type = typeof(IOptionsSnapshot<>).MakeGenericType(options.ChangeTokenSourceType.GenericTypeArguments);
-            configuration.RunWithTrialSettings(
-                settings, reads, () => ((IOptionsSnapshot<object>)scope.ServiceProvider.GetRequiredService(type)).Get(options.Name));
-            return conversionFailure;
-        }
-        catch (OptionsValidationException failure)
-        {
-            return conversionFailure ?? new SettingsFailure(options, failure.Message, [.. failure.Failures]);
+            Type type = typeof(AsyncValidatingOptionsFactory<>).MakeGenericType(options.ChangeTokenSourceType.GenericTypeArguments);
+            configuration.RunWithTrialSettings(settings, reads, () =>
+            {
+                var factory = (IAsyncValidatingOptionsFactory)scope.ServiceProvider.GetRequiredService(type);
+                attempt.HasAsyncValidators = factory.HasAsyncValidators;
+                factory.Create(options.Name ?? Options.DefaultName);
+            });
         }
         catch (Exception failure)
         {
-            return conversionFailure ?? new SettingsFailure(options, failure.Message, [failure.Message]);
+            attempt.Failure = failure;
         }
         finally
         {
             AppDomain.CurrentDomain.FirstChanceException -= OnThrown;
             _ = DisposeInBackgroundAsync(scope, options);
         }
+        return attempt;
 
-        // The binder throws right after it has read a value that it cannot convert, and quotes the name.
         void OnThrown(object? sender, FirstChanceExceptionEventArgs thrown)
         {
-            if (Environment.CurrentManagedThreadId == threadId && thrown.Exception is InvalidOperationException { Message: var message }
-                && reads.LastName is { } name && settings[name] is not null && message.Contains($"'{name}'", StringComparison.OrdinalIgnoreCase))
-                conversionFailure ??= new SettingsFailure(options, message, [message], name);
+            if (Environment.CurrentManagedThreadId == threadId)
+                attempt.RecordThrown(thrown.Exception, reads.LastName is { } name && settings[name] is not null ? name : null);
         }
     }
 

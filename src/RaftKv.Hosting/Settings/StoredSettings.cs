@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using System.Text.Unicode;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Settings;
@@ -7,6 +8,9 @@ namespace RaftKv.Hosting.Settings;
 /// <summary>The keys under the settings' prefix at one revision, by configuration name.</summary>
 internal sealed class StoredSettings
 {
+    // No UTF-8 decodes to an unpaired surrogate.
+    private const char BinaryMarker = '\uD800';
+
     private readonly Dictionary<string, KeyValue> _pairsByName;
 
     public StoredSettings(string prefix, IReadOnlyCollection<KeyValue> pairs, long revision)
@@ -52,7 +56,11 @@ internal sealed class StoredSettings
         _pairsByName.GetValueOrDefault(name) is { } pair && pair.CreateRevision <= revision && pair.ModRevision > revision;
 
     /// <summary>The value without a byte order mark, or null if the setting does not exist.</summary>
-    public string? ValueOf(string name) => _pairsByName.GetValueOrDefault(name)?.ValueText.TrimStart('\uFEFF');
+    public string? ValueOf(string name) => _pairsByName.GetValueOrDefault(name) is not { } pair ? null
+        : Utf8.IsValid(pair.Value.Span) ? pair.ValueText.TrimStart('\uFEFF') : $"{BinaryMarker}{pair.ModRevision}";
+
+    /// <summary>False if a result of <see cref="ValueOf"/> is only a placeholder for bytes that are not UTF-8.</summary>
+    public static bool IsText(string value) => value is not [BinaryMarker, >= '0' and <= '9', ..];
 
     /// <summary>Replaces the values of the selected names with the stored ones.</summary>
     public SettingValues CopyInto(SettingValues values, Func<string, bool> isSelected) =>
@@ -62,7 +70,7 @@ internal sealed class StoredSettings
     // Each update compares all settings, so this creates no string.
     private bool HasValue(string name, string? value)
     {
-        if (value is null || !_pairsByName.TryGetValue(name, out KeyValue? pair))
+        if (value is null || !_pairsByName.TryGetValue(name, out KeyValue? pair) || !Utf8.IsValid(pair.Value.Span))
             return false;
         char[] buffer = ArrayPool<char>.Shared.Rent(pair.Value.Length);
         bool isEqual = buffer.AsSpan(0, Encoding.UTF8.GetChars(pair.Value.Span, buffer)).TrimStart('\uFEFF').SequenceEqual(value);

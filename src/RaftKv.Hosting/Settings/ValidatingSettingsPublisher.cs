@@ -26,7 +26,7 @@ internal sealed class ValidatingSettingsPublisher(
         _desired = history.Current.CopyInto(_desired, static _ => true);
         _transactions.RecordEvents(history.WatchedEvents, history.Current);
         _transactions.RecordPuts(history.Current);
-        SettingsTrials trials = new(validator, _listenerRefusals, cancellationToken);
+        SettingsTrials trials = new(validator, _published, _listenerRefusals, cancellationToken);
         // The first trial also shows which options read which settings.
         _ = trials.FailuresOf(_desired);
         ForgetOutdatedRefusals(history.Current, trials);
