@@ -15,7 +15,7 @@ public static class ByteKeyExtensions
         /// <inheritdoc cref="IKeyValueStore.PutAsync"/>
         public ValueTask<PutResult> PutAsync(
             string key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-            store.PutAsync(KeyRange.ToUtf8(key), value, options, cancellationToken);
+            store.PutAsync(KeyRange.EncodeKey(key), value, options, cancellationToken);
 
         /// <inheritdoc cref="IKeyValueStore.PutAsync"/>
         public ValueTask<PutResult> PutAsync(
@@ -82,7 +82,7 @@ public static class ByteKeyExtensions
     {
         /// <summary>Stores a value under a key in UTF-8.</summary>
         public static Operation Put(string key, ReadOnlyMemory<byte> value, PutOptions? options = null) =>
-            Operation.Put(KeyRange.ToUtf8(key), value, options);
+            Operation.Put(KeyRange.EncodeKey(key), value, options);
 
         /// <summary>Stores a value under a key.</summary>
         public static Operation Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, PutOptions? options = null) =>

@@ -24,7 +24,7 @@ public static class JsonExtensions
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return store.PutAsync(KeyRange.ToUtf8(key), JsonValueSerializer.Serialize(value, type), options, cancellationToken);
+        return store.PutAsync(KeyRange.EncodeKey(key), JsonValueSerializer.Serialize(value, type), options, cancellationToken);
     }
 
     /// <summary>Stores a value as JSON.</summary>
@@ -119,6 +119,6 @@ public static class JsonExtensions
         /// <param name="options">Options for the put.</param>
         /// <exception cref="ArgumentException">The value would not be read back whole. The message names the member and the fix.</exception>
         public static Operation Put<T>(string key, T value, JsonTypeInfo<T> type, PutOptions? options = null) =>
-            Operation.Put(KeyRange.ToUtf8(key), JsonValueSerializer.Serialize(value, type), options);
+            Operation.Put(KeyRange.EncodeKey(key), JsonValueSerializer.Serialize(value, type), options);
     }
 }

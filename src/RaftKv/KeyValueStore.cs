@@ -229,7 +229,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Stores a value under a key, both in UTF-8.</summary>
     public ValueTask<PutResult> PutAsync(
         string key, string value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        PutAsync(KeyRange.ToUtf8(key), KeyRange.ToUtf8(value), options, cancellationToken);
+        PutAsync(KeyRange.EncodeKey(key), KeyRange.ToUtf8(value), options, cancellationToken);
 
     /// <summary>
     /// Waits until this member has applied every write that was acknowledged before the call. Later serializable reads see those writes.
@@ -275,7 +275,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <summary>Reads one key, in UTF-8. Returns null if the key does not exist.</summary>
     public ValueTask<KeyValue?> GetAsync(string key, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
-        GetAsync(KeyRange.ToUtf8(key), options, cancellationToken);
+        GetAsync(KeyRange.EncodeKey(key), options, cancellationToken);
 
     /// <summary>Reads a range in one response, up to the limit in the options. For large ranges, use <see cref="EnumerateAsync"/>.</summary>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]

@@ -12,7 +12,7 @@ public static class KeyValueStoreExtensions
         this IKeyValueStore store, string key, string value, PutOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return store.PutAsync(KeyRange.ToUtf8(key), KeyRange.ToUtf8(value), options, cancellationToken);
+        return store.PutAsync(KeyRange.EncodeKey(key), KeyRange.ToUtf8(value), options, cancellationToken);
     }
 
     /// <summary>Reads one key, in UTF-8. Returns null if the key does not exist.</summary>
@@ -21,7 +21,7 @@ public static class KeyValueStoreExtensions
         this IKeyValueStore store, string key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return store.GetAsync(KeyRange.ToUtf8(key), options, cancellationToken);
+        return store.GetAsync(KeyRange.EncodeKey(key), options, cancellationToken);
     }
 
     /// <summary>Deletes one key, in UTF-8.</summary>

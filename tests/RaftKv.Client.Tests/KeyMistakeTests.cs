@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using RaftKv.Client.Tests.Support;
+using RaftKv.Coordination;
 using RaftKv.Transactions;
 
 namespace RaftKv.Client.Tests;
@@ -24,6 +25,76 @@ public sealed class KeyMistakeTests(Homes homes)
         Assert.Distinct(pairs.Select(static pair => pair.KeyText));
         Assert.Matches("not UTF-8", Assert.Throws<ArgumentException>(() => range.After(pairs[0].KeyText)).Message);
         Assert.Matches("not UTF-8", Assert.Throws<ArgumentException>(() => range.Before(pairs[0].KeyText)).Message);
+    }
+
+    [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
+    public async Task Every_call_refuses_the_text_of_a_binary_key_as_a_key(Home home)
+    {
+        IKeyValueStore store = await homes.OpenAsync(home);
+        KeyRange range = await PutBinaryKeysAsync(store, "binary-named/");
+        string text = (await store.RangeAsync(range)).Items[0].KeyText;
+        Func<Task>[] calls =
+        [
+            async () => await store.DeleteAsync(text),
+            async () => await store.DeleteAsync(KeyRange.Prefix(text)),
+            async () => await store.DeleteAsync(KeyRange.Between(text, "binary-named0")),
+            async () => await store.PutAsync(text, "value"),
+            async () => await store.PutAsync(text, new byte[] { 1 }),
+            async () => await store.PutAsync(text, 1, IntType),
+            async () => await store.GetAsync(text),
+            async () => await store.GetAsync(text, IntType),
+            async () => await store.UpdateAsync(text, IntType, static count => count + 1),
+            async () => await store.Counters.GetAsync(text),
+            async () => await store.TransactAsync(Transaction.Always(Operation.Put(text, "value"))),
+            async () => await store.TransactAsync(Transaction.Always(Operation.Delete(text))),
+            async () => await store.TransactAsync(Transaction.When(Compare.Version(text).Equal(0))),
+            async () => await store.TransactAsync(async transaction => await transaction.GetPairAsync(text)),
+            async () => await store.TransactAsync(async transaction => transaction.Put(text, "value")),
+            async () => await store.TransactAsync(async transaction => transaction.Delete(text)),
+        ];
+
+        await Assert.AllAsync(calls, static async call => Assert.Matches("not UTF-8", (await Assert.ThrowsAsync<ArgumentException>(call)).Message));
+
+        Assert.Equal(7, await store.CountAsync(range));
+        await store.PutAsync("binary-note", text);
+        Assert.Equal(text, (await store.GetAsync("binary-note"))!.ValueText);
+    }
+
+    [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
+    public async Task A_binary_value_cannot_be_read_as_text(Home home)
+    {
+        IKeyValueStore store = await homes.OpenAsync(home);
+        byte[] bytes = [0x08, 0x96, 0x01];
+        await store.PutAsync("message/a", bytes);
+        await store.Queues.EnqueueAsync("messages", bytes);
+        await using QueueItem item = await store.Queues.TakeAsync("messages");
+        KeyValue pair = (await store.GetAsync("message/a"))!;
+
+        InvalidOperationException refusal = await Assert.ThrowsAsync<InvalidOperationException>(async () =>
+            await store.TransactAsync(static async transaction => transaction.Put("message/b", (await transaction.GetAsync("message/a"))!)));
+
+        Assert.Matches("message/a.*not UTF-8.*GetPairAsync", refusal.Message);
+        Assert.Null(await store.GetAsync("message/b"));
+        Assert.Matches("message/a.*not UTF-8", Assert.Throws<InvalidOperationException>(() => pair.ValueText).Message);
+        Assert.Throws<InvalidOperationException>(() => item.ValueText);
+    }
+
+    [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
+    public async Task An_optimistic_transaction_puts_a_copy_of_bytes(Home home)
+    {
+        IKeyValueStore store = await homes.OpenAsync(home);
+
+        await store.TransactAsync(static async transaction =>
+        {
+            byte[] bytes = [0x08, 0x96, 0x01];
+            transaction.Put("copied/a", bytes);
+            bytes[0] = 0;
+            transaction.Put("copied/b", (await transaction.GetPairAsync("copied/a"))!.Value);
+            transaction.Put("copied/c", ""u8);
+        });
+
+        IReadOnlyList<KeyValue> pairs = (await store.RangeAsync(KeyRange.Prefix("copied/"))).Items;
+        Assert.Equal(["089601", "089601", ""], pairs.Select(static pair => Convert.ToHexString(pair.Value.Span)));
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]

@@ -46,7 +46,7 @@ internal static class FeedEventStream
                 json.WriteString("key", next.KeyText);
             json.WriteNumber("revision", next.Revision);
             if (next.Current is { } pair)
-                json.WriteString("value", pair.ValueText);
+                json.WriteString("value", pair.LenientValueText);
             json.WriteEndObject();
         }
         return Encoding.UTF8.GetString(buffer.WrittenSpan);

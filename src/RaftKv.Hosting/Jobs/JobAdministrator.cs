@@ -19,7 +19,7 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock,
             KeyRange.Prefix(prefix), localReadOptions, cancellationToken).ConfigureAwait(false);
         DateTimeOffset now = clock.GetUtcNow();
         IEnumerable<JobStatus> jobs = rangeResult.Items.Where(pair => isVisible?.Invoke(pair) ?? true)
-            .GroupBy(pair => pair.KeyText[prefix.Length..].Split('/')[0])
+            .GroupBy(pair => pair.KeyText[prefix.Length..].Split('/')[0]).Where(static pairs => !KeyTextDecoder.HasEscapedBytes(pairs.Key))
             .Select(pairs => new JobKeysSnapshot(new JobKeys(pairs.Key, prefix), [.. pairs], rangeResult.Revision))
             .Where(static job => job.StateModRevision != 0).Select(job => job.ToStatus(job.FindSchedule(), now));
         return new JobList([.. jobs], rangeResult.More);

@@ -28,5 +28,5 @@ internal sealed record JobKeys(string Name, string Prefix = JobKeys.RootPrefix)
         pair is not null && Utf8Parser.TryParse(pair.Value.Span, out DateTimeOffset time, out _, 'O') ? time : null;
 
     /// <summary>Reads the replica's name from its registration.</summary>
-    public static string ReplicaNameOf(KeyValue registration) => registration.ValueText.Split(' ', 2)[^1];
+    public static string ReplicaNameOf(KeyValue registration) => registration.LenientValueText.Split(' ', 2)[^1];
 }

@@ -17,6 +17,7 @@ internal sealed class PartitionAdministrator(IKeyValueStore store, string prefix
         RangeResult result = await store.RangeAsync(KeyRange.Prefix(prefix), localReadOptions, cancellationToken).ConfigureAwait(false);
         // The last set of a truncated range would seem to have partitions without owners.
         IEnumerable<PartitionSetStatus> sets = result.Items.GroupBy(pair => pair.KeyText[prefix.Length..].Split('/')[0]).SkipLast(result.More ? 1 : 0)
+            .Where(static pairs => !KeyTextDecoder.HasEscapedBytes(pairs.Key))
             .Select(pairs => PartitionSetStatus.Of(pairs.Key, KeysOf(pairs.Key), [.. pairs]));
         return new PartitionSetList([.. sets.Where(Exists)], result.More);
     }

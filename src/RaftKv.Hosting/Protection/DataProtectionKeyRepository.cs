@@ -60,7 +60,7 @@ internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string p
     }
 
     private static (XElement[] Elements, long Revision) Parse(RangeResult keys) =>
-        ([.. keys.Items.Select(static pair => XElement.Parse(pair.ValueText))], keys.Revision);
+        ([.. keys.Items.Select(static pair => XElement.Parse(pair.LenientValueText))], keys.Revision);
 
     private bool IsActiveKey(XElement element) => element.Name == "key"
         && (DateTimeOffset?)element.Element("activationDate") <= time.GetUtcNow() + ClockSkew

@@ -101,7 +101,8 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
         RangeOptions firstPageOptions = new() { Serializable = true, KeysOnly = true, Limit = limit };
         RangeResult rangeResult = await store.RangeAsync(
             KeyRange.Prefix(prefix.Queues), firstPageOptions, cancellationToken).ConfigureAwait(false);
-        IEnumerable<string> names = rangeResult.Items.Select(pair => pair.KeyText[prefix.Queues.Length..]);
+        IEnumerable<string> names = rangeResult.Items.Select(pair => pair.KeyText[prefix.Queues.Length..])
+            .Where(static name => !KeyTextDecoder.HasEscapedBytes(name));
         List<QueueSummary?> queues = [];
         foreach (string[] batch in names.Where(name => name.Length > 0 && isVisible(name)).Chunk(ConcurrentReadsMax))
             queues.AddRange(await Task.WhenAll(batch.Select(name => ReadIfPermittedAsync(name, cancellationToken))).ConfigureAwait(false));

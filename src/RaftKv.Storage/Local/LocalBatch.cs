@@ -28,17 +28,17 @@ public sealed class LocalBatch
     public LocalBatch Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) => Add(LocalChangeCodec.Put, key, value);
 
     /// <inheritdoc cref="Put(ReadOnlySpan{byte}, ReadOnlySpan{byte})"/>
-    public LocalBatch Put(string key, ReadOnlySpan<byte> value) => Put(LocalKeys.Encode(key), value);
+    public LocalBatch Put(string key, ReadOnlySpan<byte> value) => Put(Utf8Text.EncodeKey(key), value);
 
     /// <inheritdoc cref="Put(ReadOnlySpan{byte}, ReadOnlySpan{byte})"/>
-    public LocalBatch Put(string key, string value) => Put(key, LocalKeys.Encode(value));
+    public LocalBatch Put(string key, string value) => Put(key, Utf8Text.Encode(value));
 
     /// <summary>Deletes a key, if it exists.</summary>
     /// <returns>This batch.</returns>
     public LocalBatch Delete(ReadOnlySpan<byte> key) => Add(LocalChangeCodec.Delete, key, default);
 
     /// <inheritdoc cref="Delete(ReadOnlySpan{byte})"/>
-    public LocalBatch Delete(string key) => Delete(LocalKeys.Encode(key));
+    public LocalBatch Delete(string key) => Delete(Utf8Text.EncodeKey(key));
 
     /// <summary>Deletes all keys that begin with a prefix. The prefix must not be empty.</summary>
     /// <returns>This batch.</returns>
@@ -47,7 +47,7 @@ public sealed class LocalBatch
         : Add(LocalChangeCodec.DeletePrefix, prefix, default);
 
     /// <inheritdoc cref="DeletePrefix(ReadOnlySpan{byte})"/>
-    public LocalBatch DeletePrefix(string prefix) => DeletePrefix(LocalKeys.Encode(prefix));
+    public LocalBatch DeletePrefix(string prefix) => DeletePrefix(Utf8Text.EncodeKey(prefix));
 
     /// <summary>
     /// Adds the condition that a key has not changed since you read it. Commit the batch with <see cref="LocalStore.TryCommit"/>, which checks all
@@ -65,7 +65,7 @@ public sealed class LocalBatch
     }
 
     /// <inheritdoc cref="Require(ReadOnlySpan{byte}, long)"/>
-    public LocalBatch Require(string key, long modRevision) => Require(LocalKeys.Encode(key), modRevision);
+    public LocalBatch Require(string key, long modRevision) => Require(Utf8Text.EncodeKey(key), modRevision);
 
     /// <summary>Removes all changes and conditions, so that you can reuse the batch's memory. A commit does not clear the batch.</summary>
     public void Clear()

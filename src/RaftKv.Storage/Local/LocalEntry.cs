@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using System.Text;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Storage.Local;
@@ -20,10 +19,12 @@ public sealed class LocalEntry
     public ReadOnlyMemory<byte> Value => _keyAndValue.AsMemory(_keyLength);
 
     /// <summary>The key, decoded as UTF-8.</summary>
-    public string KeyText => Encoding.UTF8.GetString(Key.Span);
+    /// <remarks>A byte that is not UTF-8 appears as U+FFFD and an escape such as <c>\xE9</c>. Such a text is refused as a key.</remarks>
+    public string KeyText => Utf8Text.DecodeKey(Key.Span);
 
     /// <summary>The value, decoded as UTF-8.</summary>
-    public string ValueText => Encoding.UTF8.GetString(Value.Span);
+    /// <exception cref="InvalidOperationException">The value is not UTF-8.</exception>
+    public string ValueText => Utf8Text.DecodeValue(Value.Span, Key.Span);
 
     /// <summary>The revision of the commit that wrote this value.</summary>
     public long ModRevision { get; }

@@ -1,30 +1,12 @@
-using System.Runtime.CompilerServices;
-using System.Text;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Storage.Local;
 
-/// <summary>Validates the keys that callers pass, and converts texts, bounds and prefixes to the engine's forms.</summary>
+/// <summary>Validates the keys that callers pass, and converts bounds and prefixes to the engine's forms.</summary>
 internal static class LocalKeys
 {
-    // The default encoding replaces unpaired surrogates, which would map different keys to the same bytes.
-    private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
-
     // In the engine's ranges, a single zero byte means that there is no end.
     private static readonly byte[] NoEnd = [0];
-
-    public static byte[] Encode(string text, [CallerArgumentExpression(nameof(text))] string? name = null)
-    {
-        ArgumentNullException.ThrowIfNull(text, name);
-        try
-        {
-            return StrictUtf8.GetBytes(text);
-        }
-        catch (EncoderFallbackException error)
-        {
-            throw new ArgumentException($"The text has an unpaired surrogate at index {error.Index}. Correct it, or pass bytes.", name, error);
-        }
-    }
 
     public static void Validate(ReadOnlySpan<byte> key) => MvccStore.ValidateKeyAndValueSize(key, default);
 

@@ -28,7 +28,7 @@ public sealed class LocalSnapshot : IDisposable
     }
 
     /// <inheritdoc cref="LocalStore.Get(ReadOnlySpan{byte})"/>
-    public LocalEntry? Get(string key) => Get(LocalKeys.Encode(key));
+    public LocalEntry? Get(string key) => Get(Utf8Text.EncodeKey(key));
 
     /// <summary>Copies the value of a key into your buffer, which avoids allocating an entry.</summary>
     /// <param name="key">The key.</param>
@@ -49,7 +49,7 @@ public sealed class LocalSnapshot : IDisposable
     public IEnumerable<LocalEntry> List(ReadOnlySpan<byte> prefix, bool descending = false) => Scan(LocalKeys.WithPrefix(prefix), descending);
 
     /// <inheritdoc cref="List(ReadOnlySpan{byte}, bool)"/>
-    public IEnumerable<LocalEntry> List(string prefix, bool descending = false) => List(LocalKeys.Encode(prefix), descending);
+    public IEnumerable<LocalEntry> List(string prefix, bool descending = false) => List(Utf8Text.EncodeKey(prefix), descending);
 
     /// <summary>Enumerates the keys between two bounds, in the order of their bytes.</summary>
     /// <param name="from">The inclusive lower bound in either direction, or empty for none.</param>
@@ -60,14 +60,14 @@ public sealed class LocalSnapshot : IDisposable
 
     /// <inheritdoc cref="Range(ReadOnlySpan{byte}, ReadOnlySpan{byte}, bool)"/>
     public IEnumerable<LocalEntry> Range(string from, string to, bool descending = false) =>
-        Range(LocalKeys.Encode(from), LocalKeys.Encode(to), descending);
+        Range(Utf8Text.EncodeKey(from), Utf8Text.EncodeKey(to), descending);
 
     /// <summary>Counts the keys that begin with a prefix. At the newest revision, this reads only a few pages.</summary>
     /// <param name="prefix">The prefix, or empty for all keys.</param>
     public long Count(ReadOnlySpan<byte> prefix) => CountKeys(LocalKeys.WithPrefix(prefix));
 
     /// <inheritdoc cref="Count(ReadOnlySpan{byte})"/>
-    public long Count(string prefix) => Count(LocalKeys.Encode(prefix));
+    public long Count(string prefix) => Count(Utf8Text.EncodeKey(prefix));
 
     /// <summary>Counts the keys between two bounds. At the newest revision, this reads only a few pages.</summary>
     /// <param name="from">The inclusive lower bound, or empty for none.</param>
@@ -75,7 +75,7 @@ public sealed class LocalSnapshot : IDisposable
     public long Count(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to) => CountKeys(LocalKeys.Between(from, to));
 
     /// <inheritdoc cref="Count(ReadOnlySpan{byte}, ReadOnlySpan{byte})"/>
-    public long Count(string from, string to) => Count(LocalKeys.Encode(from), LocalKeys.Encode(to));
+    public long Count(string from, string to) => Count(Utf8Text.EncodeKey(from), Utf8Text.EncodeKey(to));
 
     /// <summary>Releases the snapshot. Later reads, and enumerations in progress, throw <see cref="ObjectDisposedException"/>.</summary>
     public void Dispose()

@@ -92,14 +92,14 @@ public sealed class LocalStore : IDisposable
     }
 
     /// <inheritdoc cref="Get(ReadOnlySpan{byte})"/>
-    public LocalEntry? Get(string key) => Get(LocalKeys.Encode(key));
+    public LocalEntry? Get(string key) => Get(Utf8Text.EncodeKey(key));
 
     /// <inheritdoc cref="LocalSnapshot.List(ReadOnlySpan{byte}, bool)"/>
     /// <remarks>Each enumeration reads its own snapshot, so you can commit inside the loop.</remarks>
     public IEnumerable<LocalEntry> List(ReadOnlySpan<byte> prefix, bool descending = false) => Scan(LocalKeys.WithPrefix(prefix), descending);
 
     /// <inheritdoc cref="List(ReadOnlySpan{byte}, bool)"/>
-    public IEnumerable<LocalEntry> List(string prefix, bool descending = false) => List(LocalKeys.Encode(prefix), descending);
+    public IEnumerable<LocalEntry> List(string prefix, bool descending = false) => List(Utf8Text.EncodeKey(prefix), descending);
 
     /// <inheritdoc cref="LocalSnapshot.Range(ReadOnlySpan{byte}, ReadOnlySpan{byte}, bool)"/>
     /// <remarks>Each enumeration reads its own snapshot, so you can commit inside the loop.</remarks>
@@ -108,19 +108,19 @@ public sealed class LocalStore : IDisposable
 
     /// <inheritdoc cref="Range(ReadOnlySpan{byte}, ReadOnlySpan{byte}, bool)"/>
     public IEnumerable<LocalEntry> Range(string from, string to, bool descending = false) =>
-        Range(LocalKeys.Encode(from), LocalKeys.Encode(to), descending);
+        Range(Utf8Text.EncodeKey(from), Utf8Text.EncodeKey(to), descending);
 
     /// <inheritdoc cref="LocalSnapshot.Count(ReadOnlySpan{byte})"/>
     public long Count(ReadOnlySpan<byte> prefix) => CountKeys(LocalKeys.WithPrefix(prefix));
 
     /// <inheritdoc cref="Count(ReadOnlySpan{byte})"/>
-    public long Count(string prefix) => Count(LocalKeys.Encode(prefix));
+    public long Count(string prefix) => Count(Utf8Text.EncodeKey(prefix));
 
     /// <inheritdoc cref="LocalSnapshot.Count(ReadOnlySpan{byte}, ReadOnlySpan{byte})"/>
     public long Count(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to) => CountKeys(LocalKeys.Between(from, to));
 
     /// <inheritdoc cref="Count(ReadOnlySpan{byte}, ReadOnlySpan{byte})"/>
-    public long Count(string from, string to) => Count(LocalKeys.Encode(from), LocalKeys.Encode(to));
+    public long Count(string from, string to) => Count(Utf8Text.EncodeKey(from), Utf8Text.EncodeKey(to));
 
     /// <summary>Opens a snapshot of the newest revision, for several reads that must be consistent with each other.</summary>
     public LocalSnapshot OpenSnapshot() => CreateSnapshot(revision: null);
@@ -147,7 +147,7 @@ public sealed class LocalStore : IDisposable
     public bool Delete(ReadOnlySpan<byte> key) => Submit(new LocalBatch().Delete(key)).HasChangedKeys;
 
     /// <inheritdoc cref="Delete(ReadOnlySpan{byte})"/>
-    public bool Delete(string key) => Delete(LocalKeys.Encode(key));
+    public bool Delete(string key) => Delete(Utf8Text.EncodeKey(key));
 
     /// <summary>Durably applies all changes of a batch, or none. For a batch with conditions, use <see cref="TryCommit"/>.</summary>
     /// <returns>The revision of the commit, or the newest revision if no key changed.</returns>

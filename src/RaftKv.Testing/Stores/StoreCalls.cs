@@ -35,7 +35,7 @@ internal static class StoreCalls
     {
         ArgumentNullException.ThrowIfNull(batch);
         return batch.Events.Select(change =>
-            new HistoryChange(change.Revision, Encoding.UTF8.GetString(change.Key.Span), change.Current?.ValueText));
+            new HistoryChange(change.Revision, Encoding.UTF8.GetString(change.Key.Span), change.Current?.LenientValueText));
     }
 
     private static KeyRange ToKeyRange(StoreStep readStep) =>
@@ -59,10 +59,11 @@ internal static class StoreCalls
     {
         (StoreStepKind.Put, PutResult) => ".",
         (StoreStepKind.Delete, DeleteResult deleteResult) => deleteResult.Deleted.ToString(CultureInfo.InvariantCulture),
-        (StoreStepKind.Get, RangeResult rangeResult) => StoreAnswer.Value(rangeResult.Items.Count == 0 ? null : rangeResult.Items[0].ValueText),
+        (StoreStepKind.Get, RangeResult rangeResult) =>
+            StoreAnswer.Value(rangeResult.Items.Count == 0 ? null : rangeResult.Items[0].LenientValueText),
         (StoreStepKind.Range, RangeResult rangeResult) =>
             StoreAnswer.Pairs(rangeResult.Items.Where(pair => !EtcdStyleLockClient.IsExcludedFromHistory(pair.KeyText))
-                .Select(pair => KeyValuePair.Create(pair.KeyText, pair.ValueText))),
+                .Select(pair => KeyValuePair.Create(pair.KeyText, pair.LenientValueText))),
         _ => throw new InvalidOperationException($"The step '{step}' returned an unexpected result of type {result.GetType().Name}."),
     };
 }

@@ -55,11 +55,11 @@ public sealed class Counters
     public async ValueTask<long> GetAsync(string name, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        return ParseValue(await _store.GetAsync(KeyRange.ToUtf8(name), cancellationToken: cancellationToken).InPlace());
+        return ParseValue(await _store.GetAsync(KeyRange.EncodeKey(name), cancellationToken: cancellationToken).InPlace());
     }
 
     private static long ParseValue(KeyValue? pair) => pair is null ? 0
-        : long.TryParse(pair.ValueText, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long number) ? number
+        : long.TryParse(pair.LenientValueText, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long number) ? number
         : throw new FormatException($"The value of the key '{pair.KeyText}' is not a number, so it cannot be a counter.");
 
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]

@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
-using RaftKv.Storage.Local;
+using RaftKv.Storage;
 
 namespace RaftKv;
 
@@ -47,7 +47,7 @@ public sealed class KeyRange
 
     /// <summary>Exactly one key, in UTF-8.</summary>
     [SuppressMessage("Naming", "CA1720", Justification = "The word for one key; no number is near.")]
-    public static KeyRange Single(string key) => SingleWithoutCopy(ToUtf8(key));
+    public static KeyRange Single(string key) => SingleWithoutCopy(EncodeKey(key));
 
     /// <summary>Every key that begins with the given bytes; all keys for an empty prefix.</summary>
     /// <remarks>A delete refuses an empty prefix. To delete all keys, pass <see cref="All"/>.</remarks>
@@ -65,27 +65,27 @@ public sealed class KeyRange
 
     /// <summary>Every key that begins with the given text in UTF-8; all keys for an empty prefix.</summary>
     /// <inheritdoc cref="Prefix(ReadOnlyMemory{byte})" path="/remarks"/>
-    public static KeyRange Prefix(string prefix) => Prefix(ToUtf8(prefix));
+    public static KeyRange Prefix(string prefix) => Prefix(EncodeKey(prefix));
 
     /// <summary>Every key at or after the given one.</summary>
     public static KeyRange From(ReadOnlyMemory<byte> start) => new(start.ToArray(), null, isSingle: false);
 
     /// <summary>Every key at or after the given one, in UTF-8.</summary>
-    public static KeyRange From(string start) => From(ToUtf8(start));
+    public static KeyRange From(string start) => From(EncodeKey(start));
 
     /// <summary>All keys from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive).</summary>
     public static KeyRange Between(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) =>
         new(start.ToArray(), end.ToArray(), isSingle: false);
 
     /// <summary>All keys from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive), both in UTF-8.</summary>
-    public static KeyRange Between(string start, string end) => Between(ToUtf8(start), ToUtf8(end));
+    public static KeyRange Between(string start, string end) => Between(EncodeKey(start), EncodeKey(end));
 
     /// <summary>The part of this range after a key, in UTF-8. Use it for the next page in ascending order.</summary>
     /// <param name="key">The last key of the previous page, or null or empty for the whole range.</param>
     /// <remarks>The result never extends beyond this range, so the key may come from an untrusted client.</remarks>
     /// <exception cref="ArgumentException">The text is the <see cref="KeyValue.KeyText"/> of a key that is not UTF-8.</exception>
     [OverloadResolutionPriority(1)]
-    public KeyRange After(string? key) => After(EncodePageBound(key));
+    public KeyRange After(string? key) => After(EncodeKey(key ?? ""));
 
     /// <summary>The part of this range after a key. Use it for the next page in ascending order.</summary>
     /// <inheritdoc cref="After(string)"/>
@@ -94,7 +94,7 @@ public sealed class KeyRange
     /// <summary>The part of this range before a key, in UTF-8. Use it for the next page in descending order.</summary>
     /// <inheritdoc cref="After(string)"/>
     [OverloadResolutionPriority(1)]
-    public KeyRange Before(string? key) => Before(EncodePageBound(key));
+    public KeyRange Before(string? key) => Before(EncodeKey(key ?? ""));
 
     /// <summary>The part of this range before a key. Use it for the next page in descending order.</summary>
     /// <inheritdoc cref="After(string)"/>
@@ -117,7 +117,10 @@ public sealed class KeyRange
     }
 
     /// <exception cref="ArgumentException">The text has an unpaired surrogate, which UTF-8 cannot represent.</exception>
-    internal static byte[] ToUtf8(string text) => LocalKeys.Encode(text);
+    internal static byte[] ToUtf8(string text) => Utf8Text.Encode(text);
+
+    /// <exception cref="ArgumentException">The text has an unpaired surrogate, or is the text of a key that is not UTF-8.</exception>
+    internal static byte[] EncodeKey(string key) => Utf8Text.EncodeKey(key);
 
     /// <summary>A single key that is not copied. Its bytes must not change while the range is in use.</summary>
     internal static KeyRange SingleWithoutCopy(ReadOnlyMemory<byte> key) => new(key, null, isSingle: true);
@@ -142,9 +145,4 @@ public sealed class KeyRange
                 "The prefix to delete is empty, so it matches every key. Pass a prefix, or KeyRange.All if you mean the whole store.");
         }
     }
-
-    // The text of a binary key sorts elsewhere than the key, so the next page would skip or repeat keys.
-    private static ReadOnlyMemory<byte> EncodePageBound(string? key) => key is not null && KeyTextDecoder.HasEscapedBytes(key)
-        ? throw new ArgumentException($"The key '{key}' is not UTF-8, so its text cannot mark a page. Pass the key's bytes.", nameof(key))
-        : ToUtf8(key ?? "");
 }

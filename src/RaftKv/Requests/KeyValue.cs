@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Serialization;
 using System.Text.Unicode;
+using RaftKv.Storage;
 
 namespace RaftKv;
 
@@ -27,11 +28,15 @@ public sealed class KeyValue
     public long Lease { get; init; }
 
     /// <summary>The key read as UTF-8.</summary>
-    /// <remarks>A byte that is not UTF-8 appears as U+FFFD and an escape such as <c>\xE9</c>. Such a text is only for display.</remarks>
+    /// <remarks>A byte that is not UTF-8 appears as U+FFFD and an escape such as <c>\xE9</c>. Such a text is refused as a key.</remarks>
     public string KeyText => KeyTextDecoder.Decode(Key.Span);
 
     /// <summary>The value read as UTF-8.</summary>
-    public string ValueText => Encoding.UTF8.GetString(Value.Span);
+    /// <exception cref="InvalidOperationException">The value is not UTF-8.</exception>
+    public string ValueText => Utf8Text.DecodeValue(Value.Span, Key.Span);
+
+    /// <summary>The value with U+FFFD for invalid bytes, for readers of RaftKv's own keys, which must tolerate whatever was put there.</summary>
+    internal string LenientValueText => Encoding.UTF8.GetString(Value.Span);
 
     /// <summary>Key, version and revision, for logs; the value is left out because it may be large or secret.</summary>
     public override string ToString() => $"{KeyText} (version {Version}, revision {ModRevision})";

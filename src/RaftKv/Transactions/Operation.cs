@@ -30,10 +30,10 @@ public abstract class Operation
 
     /// <summary>Stores a value under a key, both in UTF-8.</summary>
     public static Operation Put(string key, string value, PutOptions? options = null) =>
-        Put(KeyRange.ToUtf8(key), KeyRange.ToUtf8(value), options);
+        Put(KeyRange.EncodeKey(key), KeyRange.ToUtf8(value), options);
 
     /// <summary>Stores bytes under a key in UTF-8.</summary>
-    public static Operation Put(string key, ReadOnlyMemory<byte> value, PutOptions? options) => Put(KeyRange.ToUtf8(key), value, options);
+    public static Operation Put(string key, ReadOnlyMemory<byte> value, PutOptions? options) => Put(KeyRange.EncodeKey(key), value, options);
 
     /// <summary>Deletes every key of a range.</summary>
     /// <exception cref="InvalidRequestException">The range has an empty prefix. For all keys, pass <see cref="KeyRange.All"/>.</exception>

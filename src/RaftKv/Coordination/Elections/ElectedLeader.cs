@@ -1,4 +1,4 @@
-using System.Text;
+using RaftKv.Storage;
 
 namespace RaftKv.Coordination;
 
@@ -11,7 +11,8 @@ public sealed class ElectedLeader
     public ReadOnlyMemory<byte> Value { get; }
 
     /// <summary><see cref="Value"/> read as UTF-8.</summary>
-    public string ValueText => Encoding.UTF8.GetString(Value.Span);
+    /// <exception cref="InvalidOperationException">The value is not UTF-8.</exception>
+    public string ValueText => Utf8Text.DecodeValue(Value.Span);
 
     /// <summary>The leader's fencing token, which increases with each new leader.</summary>
     public long FencingToken { get; }

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using RaftKv.Storage;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -60,9 +61,11 @@ public sealed class OptimisticTransaction
     internal IEnumerable<KeyValuePair<string, KeyValue?>> ReadAndWrittenKeys => _reads.Where(read => _writes.ContainsKey(read.Key));
 
     /// <summary>Reads a value as text. Returns null if the key does not exist.</summary>
+    /// <exception cref="InvalidOperationException">The value is not UTF-8. Read it with <see cref="GetPairAsync"/>.</exception>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
-    public async ValueTask<string?> GetAsync(string key) => (await ReadAsync(key).InPlace())?.ValueText;
+    public async ValueTask<string?> GetAsync(string key) =>
+        await ReadAsync(key).InPlace() is { } pair ? Utf8Text.DecodeValue(pair.Value.Span, pair.Key.Span, nameof(GetPairAsync)) : null;
 
     /// <summary>Reads a value as JSON. Returns the type's default if the key does not exist.</summary>
     /// <param name="key">The key.</param>
@@ -136,6 +139,14 @@ public sealed class OptimisticTransaction
     /// <param name="value">The value.</param>
     /// <param name="options">Options for the put. Default null: a key that this transaction has read keeps its lease or time to live.</param>
     public void Put(string key, string value, PutOptions? options = null) => BufferWrite(key, KeyRange.ToUtf8(value), options);
+
+    /// <summary>Copies a value's bytes now, and stores them when the transaction commits.</summary>
+    /// <inheritdoc cref="Put(string, string, PutOptions?)"/>
+    public void Put(string key, ReadOnlySpan<byte> value, PutOptions? options = null) => BufferWrite(key, value.ToArray(), options);
+
+    /// <inheritdoc cref="Put(string, ReadOnlySpan{byte}, PutOptions?)"/>
+    [OverloadResolutionPriority(-1)]
+    public void Put(string key, ReadOnlyMemory<byte> value, PutOptions? options = null) => Put(key, value.Span, options);
 
     /// <summary>Serializes a value to JSON now, and stores it when the transaction commits.</summary>
     /// <param name="key">The key.</param>
@@ -221,7 +232,7 @@ public sealed class OptimisticTransaction
         Transaction commitTransaction = _rangeReads.AddRangeUnchangedConditions(Transaction.When(
             [.. _reads.Select(read => Compare.ModRevision(read.Key).Equal(read.Value?.ModRevision ?? 0))])
             .Then([.. _writes.Select(write => write.Value is (byte[] value, var options)
-                ? _preparedPuts?.GetValueOrDefault(write.Key) ?? Operation.Put(KeyRange.ToUtf8(write.Key), value, options)
+                ? _preparedPuts?.GetValueOrDefault(write.Key) ?? Operation.Put(KeyRange.EncodeKey(write.Key), value, options)
                 : Operation.Delete(write.Key))]));
         try
         {

@@ -25,9 +25,9 @@ internal sealed class PartitionKeys(string name)
         failure is null ? replicaName : string.Create(CultureInfo.InvariantCulture, $"{replicaName}\n{failure.Count}\n{failure.Reason}");
 
     public static (string ReplicaName, PartitionFailure? Failure) ReadOwnerValue(KeyValue owner) =>
-        owner.ValueText.Split('\n', 3) is [var replicaName, var count, var reason]
+        owner.LenientValueText.Split('\n', 3) is [var replicaName, var count, var reason]
             ? (replicaName, new PartitionFailure(ReadNumber(count), reason))
-            : (owner.ValueText, null);
+            : (owner.LenientValueText, null);
 
     public string ReplicaKey(long leaseId) => string.Create(CultureInfo.InvariantCulture, $"{_replicas}{leaseId:x}");
 
@@ -55,7 +55,7 @@ internal sealed class PartitionKeys(string name)
     /// <summary>Returns the replica that a pair registers, or null.</summary>
     public PartitionReplica? ReadReplica(KeyValue pair) =>
         pair.KeyText.StartsWith(_replicas, StringComparison.Ordinal) && LockKeyMatcher.Matches(pair)
-        && pair.ValueText.Split(' ', 2) is [var countText, var replicaName] && ReadNumber(countText) is > 0 and var count
+        && pair.LenientValueText.Split(' ', 2) is [var countText, var replicaName] && ReadNumber(countText) is > 0 and var count
             ? new PartitionReplica(pair, count, replicaName)
             : null;
 

@@ -10,7 +10,7 @@ internal readonly record struct ConsumerClockReading(DateTimeOffset Time, bool I
 {
     private const int ResponderDigits = 15;
 
-    public static ConsumerClockReading? Decode(KeyValue pair) => QueueItemClaimRecord.ParseUnixMillis(pair.ValueText) is { } time
+    public static ConsumerClockReading? Decode(KeyValue pair) => QueueItemClaimRecord.ParseUnixMillis(pair.LenientValueText) is { } time
         ? new(time, pair.Value.Length > ResponderDigits)
         : null;
 

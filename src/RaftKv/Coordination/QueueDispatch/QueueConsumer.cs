@@ -44,7 +44,8 @@ internal sealed class QueueConsumer(QueueDispatcher dispatcher)
         RangeResult[] rangeResults = [.. (await Context.Store.TransactAsync(readTransaction).InPlace()).Results.Cast<RangeResult>()];
         string[] handlerIds = [.. rangeResults[1].Items.Select(KeyLayout.HandlerPresenceKeys.IdOf).Where(QueueItemIdCodec.IsValid)];
         string[] failedHandlerIds =
-            [.. rangeResults[0].Items.SelectMany(static pair => pair.ValueText.Split('\n')).Append(Dispatcher.HandlerId).Intersect(handlerIds)];
+            [.. rangeResults[0].Items.SelectMany(static pair => pair.LenientValueText.Split('\n'))
+                .Append(Dispatcher.HandlerId).Intersect(handlerIds)];
         item.ExtraWritesOnRequeue = [Operation.Put(unreadableMarkerKey, string.Join('\n', failedHandlerIds))];
         if (failedHandlerIds.Length == handlerIds.Length)
             return false;
@@ -73,7 +74,7 @@ internal sealed class QueueConsumer(QueueDispatcher dispatcher)
                 : null;
             item = new QueueItem(Context, KeyLayout, Dispatcher.Resolver, claimedItem, pair.Value, options)
             {
-                TraceContext = tracePair?.ValueText,
+                TraceContext = tracePair?.LenientValueText,
                 Successor = claimedItem.Item.Ticket is { IsDetached: false } ? await Dispatcher.Backlogs.FindSuccessorAsync(id).InPlace() : null,
             };
             if (Dispatcher.Filter.MayHaveCausedCrash(claimedItem.Item))

@@ -8,7 +8,7 @@ public sealed class BlockedGroup
 
     internal BlockedGroup(string itemId, KeyValue pair)
     {
-        DeliveryAttemptRecord record = DeliveryAttemptRecord.Parse(pair.ValueText is [_, .. var text] ? text : null);
+        DeliveryAttemptRecord record = DeliveryAttemptRecord.Parse(pair.LenientValueText is [_, .. var text] ? text : null);
         (Group, ItemId, Attempts, Reason) = (QueueItemIdCodec.GroupOf(itemId) ?? "", itemId, record.Count, record.Reason);
         IsDeadLetter = pair.Value.Span is [DeadMarker, ..];
     }

@@ -25,7 +25,7 @@ internal readonly record struct DeliveryAttemptRecord(int Count, string? Reason,
     public string? ApplicationReason => Reason is UnfinishedAttemptReason or ShutdownReason or CanceledForRetryReason ? null : Reason;
 
     /// <summary>Treats a missing record as never delivered. A damaged record is treated the same way, so that it does not block the queue.</summary>
-    public static DeliveryAttemptRecord Decode(KeyValue? pair) => Parse(pair?.ValueText);
+    public static DeliveryAttemptRecord Decode(KeyValue? pair) => Parse(pair?.LenientValueText);
 
     /// <inheritdoc cref="Decode"/>
     public static DeliveryAttemptRecord Parse(string? text) =>

@@ -12,7 +12,7 @@ internal sealed record GroupTicket(QueuePosition Position, bool IsDetached, long
 
     /// <summary>Returns null for a vacant ticket.</summary>
     public static GroupTicket? Decode(KeyValue pair) =>
-        pair.ValueText.Split(' ') is [var revisionText, var indexText, .. var markers]
+        pair.LenientValueText.Split(' ') is [var revisionText, var indexText, .. var markers]
             && long.TryParse(revisionText, NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
             && int.TryParse(indexText, NumberStyles.None, CultureInfo.InvariantCulture, out int index)
             ? new(new QueuePosition(revision == 0 ? pair.CreateRevision : revision, index), markers is [DetachedMarker], pair.ModRevision)

@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
-using System.Text;
 using RaftKv.Calls;
 using RaftKv.Commands;
+using RaftKv.Storage;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -43,7 +43,8 @@ public sealed class QueueItem : Hold
     public ReadOnlyMemory<byte> Value { get; }
 
     /// <summary><see cref="Value"/> read as UTF-8.</summary>
-    public string ValueText => Encoding.UTF8.GetString(Value.Span);
+    /// <exception cref="InvalidOperationException">The value is not UTF-8.</exception>
+    public string ValueText => Utf8Text.DecodeValue(Value.Span);
 
     /// <summary>The number of this delivery, starting at 1. Deliveries to consumers that crashed are included.</summary>
     public int Attempt { get; }

@@ -27,7 +27,7 @@ internal readonly record struct QueueItemClaimRecord(
     // A scan decodes every claim of a queue, so the fields are not copied.
     private static QueueItemClaimRecord DecodeValue(KeyValue claim)
     {
-        ReadOnlySpan<char> text = claim.ValueText;
+        ReadOnlySpan<char> text = claim.LenientValueText;
         Span<Range> fields = stackalloc Range[4];
         if (text.Split(fields, ' ') == fields.Length)
         {

@@ -139,7 +139,7 @@ internal sealed class QueueKeyLayout
         public const string IdRangeStart = "000";
         public const string IdRangeEnd = "001";
 
-        private readonly byte[] _prefix = KeyRange.ToUtf8(prefix);
+        private readonly byte[] _prefix = KeyRange.EncodeKey(prefix);
 
         public ReadOnlySpan<byte> Prefix => _prefix;
 

@@ -12,7 +12,7 @@ internal sealed class WaitQueueReader(IKeyValueStore store, string name)
 
     private static readonly RangeOptions LocalCountOptions = new() { CountOnly = true, Serializable = true };
 
-    private readonly byte[] _prefix = KeyRange.ToUtf8(name + "/");
+    private readonly byte[] _prefix = KeyRange.EncodeKey(name + "/");
 
     /// <summary>The range of the wait queue. It may also contain the application's records, and the queues of longer names.</summary>
     public KeyRange Keys => field ??= KeyRange.Prefix(_prefix);
