@@ -50,8 +50,11 @@ internal static class ControlEndpoints
         string from = context.Request.Query["from"].ToString();
         RangeResult page = await store.RangeAsync(from.Length == 0 ? KeyRange.All : KeyRange.From(from), options, context.RequestAborted);
         await ReplyAsync(context, new RangeReply(page.Revision, page.More,
-            [.. page.Items.Select(pair => new PairReply(pair.KeyText, pair.ValueText, pair.ModRevision))]));
+            [.. page.Items.Select(pair => new PairReply(pair.KeyText, Display(pair)!, pair.ModRevision))]));
     }
+
+    // A put accepts any bytes, and ValueText throws for those that are not UTF-8.
+    private static string? Display(KeyValue? pair) => pair is null ? null : Encoding.UTF8.GetString(pair.Value.Span);
 
     private static async Task WatchAsync(HttpContext context, KeyValueStore store)
     {
@@ -61,7 +64,7 @@ internal static class ControlEndpoints
         await foreach (WatchBatch batch in store.WatchAsync(KeyRange.All, options, context.RequestAborted))
         {
             WatchLine line = new(batch.Revision, [.. batch.Events.Select(change =>
-                new EventReply(change.Revision, Encoding.UTF8.GetString(change.Key.Span), change.Current?.ValueText))]);
+                new EventReply(change.Revision, Encoding.UTF8.GetString(change.Key.Span), Display(change.Current)))]);
             await JsonSerializer.SerializeAsync(context.Response.Body, line, JsonSerializerOptions.Web, context.RequestAborted);
             await context.Response.Body.WriteAsync(NewLine, context.RequestAborted);
             await context.Response.Body.FlushAsync(context.RequestAborted);

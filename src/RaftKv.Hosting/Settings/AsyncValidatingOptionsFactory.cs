@@ -7,7 +7,8 @@ namespace RaftKv.Hosting.Settings;
 /// <summary>An <see cref="AsyncValidatingOptionsFactory{TOptions}"/>, for callers that know the type of the options only at run time.</summary>
 internal interface IAsyncValidatingOptionsFactory
 {
-    bool HasAsyncValidators { get; }
+    /// <summary>Whether a validator has really waited, or has thrown. That of DataAnnotations is usually asynchronous only by type.</summary>
+    bool HasWaited { get; }
 
     object Create(string name);
 }
@@ -30,17 +31,20 @@ internal sealed class AsyncValidatingOptionsFactory<
         HasAsyncValidators = factory.GetType() == typeof(OptionsFactory<TOptions>) && validators.OfType<IAsyncValidateOptions<TOptions>>().Any();
         _factory = !HasAsyncValidators ? factory : new OptionsFactory<TOptions>(
             services.GetServices<IConfigureOptions<TOptions>>(), services.GetServices<IPostConfigureOptions<TOptions>>(),
-            validators.Select(static validator => validator is IAsyncValidateOptions<TOptions> inner ? new WaitingValidator(inner) : validator));
+            validators.Select(validator => validator is IAsyncValidateOptions<TOptions> inner ? new WaitingValidator(this, inner) : validator));
     }
 
     public bool HasAsyncValidators { get; }
+
+    public bool HasWaited { get; private set; }
 
     /// <exception cref="TimeoutException">An asynchronous validator took too long.</exception>
     public TOptions Create(string name) => _factory.Create(name);
 
     object IAsyncValidatingOptionsFactory.Create(string name) => Create(name);
 
-    private sealed class WaitingValidator(IAsyncValidateOptions<TOptions> validator) : IValidateOptions<TOptions>
+    private sealed class WaitingValidator(AsyncValidatingOptionsFactory<TOptions> owner, IAsyncValidateOptions<TOptions> validator)
+        : IValidateOptions<TOptions>
     {
         private static readonly TimeSpan ValidationTimeMax = TimeSpan.FromSeconds(10);
 
@@ -50,13 +54,21 @@ internal sealed class AsyncValidatingOptionsFactory<
             CancellationToken token = timeout.Token;
             try
             {
-                // On the thread pool, the validator cannot need this thread's synchronization context, and cannot block the timeout.
-                return Task.Run(() => validator.ValidateAsync(name, options, token), token).WaitAsync(token).GetAwaiter().GetResult();
+                // The validator must not resume on a context that this thread blocks.
+                bool hasContext = SynchronizationContext.Current is not null || TaskScheduler.Current != TaskScheduler.Default;
+                return (hasContext ? Task.Run(StartAsync, token) : StartAsync()).WaitAsync(token).GetAwaiter().GetResult();
             }
             catch (OperationCanceledException canceled) when (token.IsCancellationRequested)
             {
                 throw new TimeoutException(
                     $"An asynchronous validator of {typeof(TOptions).Name} took longer than {ValidationTimeMax.TotalSeconds} seconds.", canceled);
+            }
+
+            Task<ValidateOptionsResult> StartAsync()
+            {
+                Task<ValidateOptionsResult> validation = validator.ValidateAsync(name, options, token);
+                owner.HasWaited |= !validation.IsCompletedSuccessfully;
+                return validation;
             }
         }
     }

@@ -18,6 +18,7 @@ internal sealed class AsyncValidatingOptionsMonitor<
     : OptionsMonitor<TOptions>(factory, sources, cache)
     where TOptions : class
 {
+    private readonly AsyncValidatingOptionsFactory<TOptions> _factory = factory;
     private readonly IOptionsMonitorCache<TOptions> _cache = cache;
     private readonly ConcurrentDictionary<string, TOptions>? _lastValidByName = factory.HasAsyncValidators ? new() : null;
 
@@ -32,7 +33,7 @@ internal sealed class AsyncValidatingOptionsMonitor<
             TOptions options = base.Get(name);
             return options == lastValid ? options : _lastValidByName[name] = options;
         }
-        catch (Exception failure)
+        catch (Exception failure) when (_factory.HasWaited)
         {
             // Such a validator usually calls another service. The cache would keep the exception from its outage until the next reload.
             _cache.TryRemove(name);

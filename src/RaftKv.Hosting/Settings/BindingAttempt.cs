@@ -10,7 +10,8 @@ internal sealed class BindingAttempt
     /// <summary>The exception that ended the attempt, or null if the options were created.</summary>
     public Exception? Failure { get; set; }
 
-    public bool HasAsyncValidators { get; set; }
+    /// <summary>Whether the failure may be that of another service, which a validator calls.</summary>
+    public bool HasFailedAsynchronously { get; set; }
 
     /// <summary>The exceptions that something caught, and did not wrap in another.</summary>
     public Exception[] Swallowed => field ??=

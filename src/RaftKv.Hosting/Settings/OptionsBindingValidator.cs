@@ -32,6 +32,7 @@ internal sealed class OptionsBindingValidator(
         AsyncServiceScope scope = services.CreateAsyncScope();
         int threadId = Environment.CurrentManagedThreadId;
         BindingAttempt attempt = new();
+        IAsyncValidatingOptionsFactory? factory = null;
         // In a collection, the binder catches every exception and drops the element. Only this event shows that.
         AppDomain.CurrentDomain.FirstChanceException += OnThrown;
         try
@@ -40,14 +41,14 @@ internal sealed class OptionsBindingValidator(
             Type type = typeof(AsyncValidatingOptionsFactory<>).MakeGenericType(options.ChangeTokenSourceType.GenericTypeArguments);
             configuration.RunWithTrialSettings(settings, reads, () =>
             {
-                var factory = (IAsyncValidatingOptionsFactory)scope.ServiceProvider.GetRequiredService(type);
-                attempt.HasAsyncValidators = factory.HasAsyncValidators;
+                factory = (IAsyncValidatingOptionsFactory)scope.ServiceProvider.GetRequiredService(type);
                 factory.Create(options.Name ?? Options.DefaultName);
             });
         }
         catch (Exception failure)
         {
             attempt.Failure = failure;
+            attempt.HasFailedAsynchronously = factory is { HasWaited: true };
         }
         finally
         {

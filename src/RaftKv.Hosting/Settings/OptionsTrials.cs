@@ -20,7 +20,7 @@ internal sealed class OptionsTrials(OptionsBindingValidator validator, BoundOpti
         SettingsFailure? failure = attempt.Failure is not { } thrown ? null : new SettingsFailure(
             options, thrown.Message, thrown is OptionsValidationException invalid ? [.. invalid.Failures] : [thrown.Message],
             attempt.SuspectOf(thrown));
-        bool isUnvalidated = attempt is { HasAsyncValidators: true, Failure: not null };
+        bool isUnvalidated = attempt.HasFailedAsynchronously;
         // A search has hundreds of trials, and must not wait for the timeout in each.
         _hasHungValidator = isUnvalidated && attempt.Failure is TimeoutException && PublishedAttempt.Failure is TimeoutException;
         if ((attempt.Swallowed.Length == 0 && !isUnvalidated) || !published.Differences(settings).Any(Reads.DependsOn))

@@ -13,7 +13,7 @@ public sealed class LostElementTests
     [InlineData("Pools/0/Size=-1", "Pools/0/Size.*is negative")]
     [InlineData("Named/a/Size=-1", "Named/a/Size.*is negative")]
     [InlineData("Servers/0/Port=70000", "Servers/0/Port.*is too high")]
-    [InlineData("Servers/0/Host", "Servers/0/Host.*parameter")]
+    [InlineData("Servers/0/Port", "Servers/0/Port.*parameter")]
     public async Task A_change_that_makes_the_binder_drop_an_element_is_refused_until_it_is_corrected(string edit, string warning)
     {
         const string Valid = "Pools/0/Size=1 Named/a/Size=2 Servers/0/Host=a,Servers/0/Port=80";
@@ -40,7 +40,7 @@ public sealed class LostElementTests
         await using KeyValueStore store = await TestHost.OpenStoreAsync();
         await using SettingsReplica replica = await StartAsync(store, AddFarm);
 
-        await replica.EditAsync("Servers/0/Host=a Servers/0/Port=80 Servers/1/Port=81 Servers/1/Host=b Servers/0/Host Servers/0/Port", "Farm/");
+        await replica.EditAsync("Servers/0/Host=a Servers/0/Port=80 Servers/1/Port=81 Servers/1/Host=b Servers/0/Port Servers/0/Host", "Farm/");
 
         Assert.Equal(": ; ; b:81", replica.Monitor<FarmOptions>().CurrentValue.ToString());
         Assert.Equal(HealthStatus.Healthy, await replica.CheckHealthAsync());
@@ -91,7 +91,7 @@ public sealed class LostElementTests
         await using SettingsReplica replica = await StartAsync(store, static builder =>
             builder.Services.AddOptions<FarmOptions>().BindConfiguration("Farm").Validate(static farm => farm.Name is not null));
 
-        await replica.EditAsync("Servers/0/Host=a,Servers/0/Port=80 Servers/0/Host Name=last", "Farm/");
+        await replica.EditAsync("Servers/0/Host=a,Servers/0/Port=80 Servers/0/Port Name=last", "Farm/");
 
         Assert.Equal("last: ; ; a:80", replica.Create<FarmOptions>().ToString());
         Assert.Equal(HealthStatus.Degraded, await replica.CheckHealthAsync());

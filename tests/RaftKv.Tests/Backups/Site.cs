@@ -25,7 +25,7 @@ internal sealed class Site : IAsyncDisposable
     public static async Task<string[]> ContentAsync(KeyValueStore store, long revision = 0) =>
     [
         .. (await Patient.QueryAsync(() => store.RangeAsync(KeyRange.All, new RangeOptions { Revision = revision }))).Items
-            .Select(pair => $"{pair.KeyText}={pair.ValueText} {pair.CreateRevision} {pair.ModRevision} {pair.Version} {pair.Lease}"),
+            .Select(pair => $"{pair.KeyText}={pair.LenientValueText} {pair.CreateRevision} {pair.ModRevision} {pair.Version} {pair.Lease}"),
     ];
 
     /// <summary>Waits until all that was written before is saved.</summary>
