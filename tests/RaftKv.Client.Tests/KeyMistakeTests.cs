@@ -67,7 +67,7 @@ public sealed class KeyMistakeTests(Homes homes)
         byte[] bytes = [0x08, 0x96, 0x01];
         await store.PutAsync("message/a", bytes);
         await store.Queues.EnqueueAsync("messages", bytes);
-        await using QueueItem item = await store.Queues.TakeAsync("messages");
+        await using QueueItem item = (await store.Queues.TakeAsync("messages"))!;
         KeyValue pair = (await store.GetAsync("message/a"))!;
 
         InvalidOperationException refusal = await Assert.ThrowsAsync<InvalidOperationException>(async () =>
