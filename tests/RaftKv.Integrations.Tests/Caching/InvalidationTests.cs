@@ -56,12 +56,7 @@ public sealed class InvalidationTests : IDisposable
     {
         await using TestStore test = await TestStore.StartAsync();
         using PausingMemoryCache memory = new("tag of a");
-        HybridCache cache = Build(
-            test.Store,
-            services => new RaftKvBuilder(
-                services.AddSingleton<IMemoryCache>(memory).Configure<MemoryCacheOptions>(options => options.SizeLimit = 1 << 20))
-                .AddHybridCache())
-            .GetRequiredService<HybridCache>();
+        HybridCache cache = ReplicaWithMemory(test.Store, memory);
         await FillAsync(cache, "a");
         Task read = Task.Run(async () => await PeekAsync(cache, "a"));
         await Until.True(() => memory.HasPaused || read.IsCompleted, "the read creates the tag's entry");
@@ -136,12 +131,7 @@ public sealed class InvalidationTests : IDisposable
     {
         await using TestStore test = await TestStore.StartAsync();
         using PausingMemoryCache memory = new("role");
-        HybridCache cache = Build(
-            test.Store,
-            services => new RaftKvBuilder(
-                services.AddSingleton<IMemoryCache>(memory).Configure<MemoryCacheOptions>(options => options.SizeLimit = 1 << 20))
-                .AddHybridCache())
-            .GetRequiredService<HybridCache>();
+        HybridCache cache = ReplicaWithMemory(test.Store, memory);
         Task fill = Task.Run(async () => await cache.GetOrCreateAsync("role", _ => ValueTask.FromResult("admin")));
         await Until.True(() => memory.HasPaused || fill.IsCompleted, "the value is being stored");
 
@@ -419,6 +409,12 @@ public sealed class InvalidationTests : IDisposable
         _replicas.Add(services.BuildServiceProvider());
         return _replicas[^1];
     }
+
+    private HybridCache ReplicaWithMemory(IKeyValueStore store, IMemoryCache memory) => Build(
+        store,
+        services => new RaftKvBuilder(services.AddSingleton(memory).Configure<MemoryCacheOptions>(options => options.SizeLimit = 1 << 20))
+            .AddHybridCache())
+        .GetRequiredService<HybridCache>();
 
     // On a busy machine the first connection is late, and then clears the cache. A notification that arrives shows that this is over.
     private async Task<HybridCache> ReplicaAsync(IKeyValueStore store, bool warmsUp = true, TimeProvider? time = null)
