@@ -77,7 +77,7 @@ public sealed class ImportCommandTests
             ("""{"key":"z","value":"","ttl":60}]}""", "unknown field \"ttl\""),
             ("""{"key":"","value":""}]}""", "has no key"),
             ("""{"key":"k7","value":"7"}]}""", "Entry 3001 .*'k7'.*entry 8"),
-            ("```", "not valid JSON.*'`' is an invalid start"),
+            ("```", "not valid JSON.*line 1, byte \\d+, after 3000 entries"),
             ("7]}", "Entry 3001 .*not an object"),
             ($$"""{"key":"mails/items/{{ItemId}}","value":""}]}""", "belongs to a queue"),
             ($$"""{"key":"mails/attempts/{{ItemId}}.date","value":"","lease":"1"}]}""", "belongs to a queue"),
@@ -97,7 +97,7 @@ public sealed class ImportCommandTests
         foreach ((string end, string said) in mistakes)
             Assert.Matches(said, await cluster.RunAsync(1, "import", cluster.WriteFile(start + end)));
         Assert.Matches("is empty", await cluster.RunAsync(1, "import", cluster.WriteFile("")));
-        Assert.Matches("list --values -o json", await cluster.RunAsync(1, "import", cluster.WriteFile("""{"kvs":[]}""")));
+        Assert.Matches("list --values -o json", await cluster.RunAsync(1, "import", cluster.WriteFile("""{"records":[]}""")));
         byte[] latin1 = Encoding.Latin1.GetBytes(start + """{"key":"z","value":"grüße"}]}""");
         Assert.Matches("not UTF-8", await cluster.RunAsync(1, "import", cluster.WriteFile(latin1)));
 

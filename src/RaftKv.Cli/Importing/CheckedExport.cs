@@ -32,13 +32,19 @@ internal sealed class CheckedExport : IDisposable
     /// <summary>The entries that are left out, because they would become permanent.</summary>
     public KeySample KeysWithLease { get; } = new();
 
+    /// <summary>The entries that are imported without their flags.</summary>
+    public KeySample KeysWithFlags { get; } = new();
+
+    /// <inheritdoc cref="ExportReader.WasLimited"/>
+    public bool WasLimited { get; private set; }
+
     /// <exception cref="InvalidDataException">The export has a mistake.</exception>
-    public static CheckedExport Load(Stream source, CancellationToken cancellationToken)
+    public static CheckedExport Load(Stream source, ExportFormat format, CancellationToken cancellationToken)
     {
         CheckedExport export = new();
         try
         {
-            if (!export.CopyEntries(source, cancellationToken))
+            if (!export.CopyEntries(new ExportReader(source, format), cancellationToken))
                 export.RefuseRepeatedKeys(cancellationToken);
             return export;
         }
@@ -73,12 +79,11 @@ internal sealed class CheckedExport : IDisposable
     private static long RequestBytes(KeyValueDto pair) => (2L * pair.Key.Length) + pair.Value.Length;
 
     // Returns whether the keys ascend, as they do in an export that nobody has edited. Then none is repeated.
-    private bool CopyEntries(Stream source, CancellationToken cancellationToken)
+    private bool CopyEntries(ExportReader reader, CancellationToken cancellationToken)
     {
         using BinaryWriter writer = new(_file, Encoding.UTF8, leaveOpen: true);
-        using ExportReader reader = new(source);
         (bool isAscending, byte[] previousKey) = (true, []);
-        while (reader.ReadNext() is { } entry)
+        foreach (ExportEntry entry in reader.ReadEntries())
         {
             cancellationToken.ThrowIfCancellationRequested();
             if (entry.HasLease)
@@ -86,6 +91,8 @@ internal sealed class CheckedExport : IDisposable
                 KeysWithLease.Add(entry.Key);
                 continue;
             }
+            if (entry.HasFlags)
+                KeysWithFlags.Add(entry.Key);
             (isAscending, previousKey) = (isAscending && entry.Key.AsSpan().SequenceCompareTo(previousKey) > 0, entry.Key);
             KeyValueDto pair = KeyValueDto.Of(entry.Key, entry.Value);
             Largest = Largest is null || RequestBytes(pair) > RequestBytes(Largest) ? pair : Largest;
@@ -97,6 +104,7 @@ internal sealed class CheckedExport : IDisposable
                 writer.Write(field);
             }
         }
+        WasLimited = reader.WasLimited;
         return isAscending;
     }
 

@@ -20,12 +20,22 @@ internal static class ImportCommand
         };
         Option<bool> overwriteOption = new("--overwrite") { Description = "replace stored values that differ" };
         Option<bool> skipOption = new("--skip-existing") { Description = "keep stored values that differ, and import the other keys" };
-        Command command = new("import", "store the keys that list --values -o json has written") { fileArgument, overwriteOption, skipOption };
+        Option<string> fromOption = new("--from")
+        {
+            Description = $"the program that wrote the file: {string.Join(", ", ExportFormat.All.Select(static format => format.Command))}",
+            DefaultValueFactory = static _ => ExportFormat.RaftKv.Name,
+        };
+        fromOption.AcceptOnlyFromAmong([.. ExportFormat.All.Select(static format => format.Name)]);
+        Command command = new("import", "store the keys that list --values -o json, Consul or etcdctl has written")
+        {
+            fileArgument, fromOption, overwriteOption, skipOption,
+        };
         CommandLineValidator.AllowOnlyOne(command, overwriteOption, skipOption);
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             (bool overwrites, bool skipsExisting) = (parsed.GetValue(overwriteOption), parsed.GetValue(skipOption));
-            using CheckedExport export = Load(parsed.GetValue(fileArgument)!, cancellationToken);
+            ExportFormat exportFormat = ExportFormat.All.Single(known => known.Name == parsed.GetValue(fromOption));
+            using CheckedExport export = Load(parsed.GetValue(fileArgument)!, exportFormat, cancellationToken);
             Task<ImportTally> RunAsync(string operation, string label) =>
                 RunStepAsync(cluster, export, new(operation) { Force = overwrites }, done => output.ShowProgress(label, done, export.Count),
                     cancellationToken);
@@ -52,14 +62,14 @@ internal static class ImportCommand
         });
     }
 
-    private static CheckedExport Load(string path, CancellationToken cancellationToken)
+    private static CheckedExport Load(string path, ExportFormat format, CancellationToken cancellationToken)
     {
         if (path == StandardInputName && !Console.IsInputRedirected)
-            throw new IOException("Give a file, or pipe the output of raftkv list --values -o json into this command.");
+            throw new IOException($"Give a file, or pipe the output of {format.Command} into this command.");
         using Stream source = path == StandardInputName ? Console.OpenStandardInput() : File.OpenRead(path);
         try
         {
-            return CheckedExport.Load(source, cancellationToken);
+            return CheckedExport.Load(source, format, cancellationToken);
         }
         catch (InvalidDataException mistake)
         {
@@ -96,10 +106,16 @@ internal static class ImportCommand
             ["skippedWithLease"] = export.KeysWithLease.Count,
             ["stillExpiring"] = tally.Expiring.Count,
         };
+        if (export.KeysWithFlags.Count > 0)
+            result["droppedFlags"] = export.KeysWithFlags.Count;
         output.WriteJsonOrLines(format, result, $"Imported {KeyTextConverter.FormatCount(export.Count - skipped)}: "
             + $"{tally.Missing} created, {overwritten} overwritten, {tally.Equal} unchanged.");
         if (export.KeysWithLease.Count > 0)
             output.WriteErrorLine($"Skipped because of a lease or a time to live, which an export cannot carry: {export.KeysWithLease}.");
+        if (export.KeysWithFlags.Count > 0)
+            output.WriteErrorLine($"Consul's flags were dropped, because a key has no place for them: {export.KeysWithFlags}.");
+        if (export.WasLimited)
+            output.WriteErrorLine("The export has only the first keys of its range, because it was made with --limit.");
         if (skipped > 0)
             output.WriteErrorLine($"Skipped because the cluster has another value: {tally.Different}.");
         if (tally.Expiring.Count > 0)

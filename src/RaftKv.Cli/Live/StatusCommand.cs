@@ -11,6 +11,7 @@ namespace RaftKv.Cli.Live;
 internal static class StatusCommand
 {
     private const double Mebibyte = 1024 * 1024;
+    private const string UnreachableRole = "unreachable";
 
     private static readonly string[] Columns = ["address", "role", "revision", "lag", "term", "MiB", "id", "name", "zone", "errors"];
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.25);
@@ -126,6 +127,13 @@ internal static class StatusCommand
         string faultToleranceText = failuresTolerated is null ? "and no leader" : $"of which {failuresTolerated} more may fail";
         string summary =
             $"Cluster {mostAuthoritativeMember.ClusterId} has {voterCount} {(voterCount == 1 ? "voter" : "voters")}, {faultToleranceText}.";
+        if (rows.Where(static row => (string?)row["role"] == UnreachableRole).Select(static row => (string?)row["address"]).ToArray()
+            is [_, ..] addresses)
+        {
+            // The leader notices a frozen member only after a timeout.
+            bool isLeadersFigure = mostAuthoritativeMember is { LeaderId: not null, FailuresTolerated: not null };
+            summary += $"{(isLeadersFigure ? " That figure is the leader's." : "")} This tool could not reach {string.Join(", ", addresses)}.";
+        }
         output.WriteEscapedLine($"{summary} {mostAuthoritativeMember.ClusterProblemSummary}".TrimEnd());
         output.WriteTable(rows, Columns);
     }
@@ -141,7 +149,7 @@ internal static class StatusCommand
             ["address"] = member.Address.Length > 0 ? member.Address : member.MembershipEntry?.Address ?? "",
             ["kind"] = member.MembershipEntry?.KindText,
             ["zone"] = member.MembershipEntry?.Zone,
-            ["role"] = member.QueryFailure is null ? member.Role : "unreachable",
+            ["role"] = member.QueryFailure is null ? member.Role : UnreachableRole,
             ["ready"] = member.IsReady,
             ["lag"] = member.EntriesBehindLeader,
             ["errors"] = isJson ? new JsonArray([.. errors.Select(error => JsonValue.Create(error))]) : string.Join(' ', errors),
