@@ -27,14 +27,15 @@ internal sealed class ConsoleAdmissionPolicy(bool isDevelopment, HostNameChecker
         object[] ownMetadata = [.. endpoint.Metadata.SkipWhile(item => item != this)];
         if (ownMetadata.Any(static item => item is IAllowAnonymous))
             return null;
-        if (!ownMetadata.Any(EndpointAuthorizationInspector.IsRequirement))
-            return "Call RequireAuthorization with a policy on the result of MapRaftKvConsole, or AllowAnonymous to let everyone read the store";
-        if (endpoint.Metadata.GetMetadata<IAllowAnonymous>() is not null)
-            return "Map the console outside the group that has AllowAnonymous, because that overrides the console's RequireAuthorization";
-        // ASP.NET Core replaces a blank name with the default policy, which admits every user who is signed in.
-        return ownMetadata.Any(static item => item is IAuthorizeData { Policy: { } name } && string.IsNullOrWhiteSpace(name))
-            ? "Pass the name of a policy to RequireAuthorization, because the name that it got is blank"
-            : null;
+        // Without a policy, or with a blank name, ASP.NET Core uses the default policy, which admits every user who is signed in.
+        if (!ownMetadata.Any(EndpointAuthorizationInspector.NamesUsers))
+        {
+            return "Call RequireAuthorization with a policy, or with a policy's name that is not blank, on the result of MapRaftKvConsole. To let "
+                + "everyone read the store, call AllowAnonymous";
+        }
+        return endpoint.Metadata.GetMetadata<IAllowAnonymous>() is null
+            ? null
+            : "Map the console outside the group that has AllowAnonymous, because that overrides the console's RequireAuthorization";
     }
 
     // Unix sockets and in-memory test servers have no address.

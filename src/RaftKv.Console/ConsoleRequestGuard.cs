@@ -1,9 +1,6 @@
-using System.Security.Claims;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using Microsoft.AspNetCore.Authentication;
 using Microsoft.AspNetCore.Authorization;
-using Microsoft.AspNetCore.Authorization.Policy;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Hosting;
@@ -146,20 +143,12 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
             : "This console is read-only. To allow changes, set WritePolicy or AllowsWrites.";
     }
 
-    // The steps of ASP.NET Core's authorization middleware. The first replaces the request's user with the user of the policy's schemes.
     private static async Task<bool> SatisfiesPolicyAsync(HttpContext context, string policyName)
     {
         IAuthorizationPolicyProvider policies = context.RequestServices.GetRequiredService<IAuthorizationPolicyProvider>();
         AuthorizationPolicy policy = await policies.GetPolicyAsync(policyName).ConfigureAwait(false)
             ?? throw new InvalidOperationException($"The console's WritePolicy '{policyName}' does not exist. Add it in AddAuthorization.");
-        IPolicyEvaluator evaluator = context.RequestServices.GetRequiredService<IPolicyEvaluator>();
-        ClaimsPrincipal reader = context.User;
-        AuthenticateResult authentication = await evaluator.AuthenticateAsync(policy, context).ConfigureAwait(false);
-        bool isSatisfied = (await evaluator.AuthorizeAsync(policy, authentication, context, context).ConfigureAwait(false)).Succeeded;
-        // The audit trail names the user whose permission was used.
-        if (!isSatisfied)
-            context.User = reader;
-        return isSatisfied;
+        return await EndpointAuthorizationInspector.SatisfiesAsync(context, policy).ConfigureAwait(false);
     }
 
     private static BadHttpRequestException ConfidentialKeyError(string message) => new(

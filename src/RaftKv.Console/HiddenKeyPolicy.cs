@@ -6,8 +6,7 @@ namespace RaftKv.WebConsole;
 /// <param name="settingsPrefixes">The prefixes of this application's live settings.</param>
 internal sealed class HiddenKeyPolicy(KeyValueStore store, IReadOnlyList<string> confidentialPrefixes, IReadOnlyList<string> settingsPrefixes)
 {
-    // The default prefix of the data protection keys. It is always hidden, because another application of the cluster may use it.
-    private const string DataProtectionPrefix = "data-protection/";
+    private const string DataProtectionPrefix = ConfidentialKeyRanges.DataProtectionPrefix;
 
     public ConfidentialKeyRanges HiddenRanges { get; } = new([.. confidentialPrefixes, .. settingsPrefixes, DataProtectionPrefix]);
 

@@ -23,8 +23,8 @@ public static class WebConsoleExtensions
     /// <param name="pattern">The path of the console, such as <c>/raftkv</c>.</param>
     /// <param name="configure">Configures <see cref="WebConsoleOptions"/>. Default null, for a read-only console.</param>
     /// <returns>
-    /// A builder for all endpoints of the console. The console serves nobody until you call <c>RequireAuthorization</c> or <c>AllowAnonymous</c> on
-    /// it. In the Development environment, callers on the same machine need neither.
+    /// A builder for all endpoints of the console. The console serves nobody until you call <c>RequireAuthorization</c> with a policy, or
+    /// <c>AllowAnonymous</c>, on it. In the Development environment, callers on the same machine need neither.
     /// </returns>
     /// <exception cref="InvalidOperationException">
     /// The store is not registered, the write policy is blank, or a write policy is set but authorization is not registered.

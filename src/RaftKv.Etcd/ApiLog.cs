@@ -26,6 +26,10 @@ internal static partial class ApiLog
         + "because its store is InMemory. Give a test that connects to the API a port of its own")]
     public static partial void PortSkipped(ILogger logger, EndPoint address);
 
+    [LoggerMessage(720, LogLevel.Warning, "The store comes from a salvage that may have lost its users, so the etcd API serves anonymous clients "
+        + "only on loopback. There, check the users and run 'etcdctl auth enable', or run 'etcdctl auth disable' to serve everyone")]
+    public static partial void ClosedAfterSalvage(ILogger logger);
+
     // These texts match etcd's log exactly, because tools search for them. The details are therefore only in the structured fields.
 #pragma warning disable SYSLIB1015
     [LoggerMessage(104, LogLevel.Warning, "apply request took too long")]

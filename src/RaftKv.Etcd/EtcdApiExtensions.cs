@@ -55,7 +55,7 @@ public static class EtcdApiExtensions
         services.AddSingleton<ByteCountingMarshaller>().AddSingleton<GrpcFastPathMiddleware>().AddSingleton<CallAuditRecorder>();
         services.AddSingleton<KvService>().AddSingleton<WatchService>().AddSingleton<ClusterService>().AddSingleton<SessionWriteService>();
         services.AddSingleton<LockContenderQueue>().AddSingleton<LeaseService>().AddSingleton<LockService>().AddSingleton<ElectionService>();
-        services.AddSingleton<EtcdMetrics>();
+        services.AddSingleton<EtcdMetrics>().AddSingleton<AnonymousClientGuard>();
         services.AddSingleton<RequestMemoryLimiter>().AddSingleton<ResponseMemoryLimiter>();
         services.AddOptions<SocketTransportOptions>().Configure<RequestMemoryLimiter>(
             static (socketOptions, memoryLimiter) => memoryLimiter.ApplyLimits(socketOptions));
@@ -80,9 +80,9 @@ public static class EtcdApiExtensions
     /// <param name="address">The port or Unix socket to listen on. Call the method again to add another.</param>
     /// <param name="tls">The certificates. Default null, for no TLS.</param>
     /// <remarks>
-    /// An address other than loopback or a Unix socket denies anonymous calls; see <see cref="EtcdApiOptions.AllowsAnonymousClients"/>. The
-    /// application's server, endpoints and middleware are not affected, and do not apply to the API. Its gRPC interceptors, its authentication and
-    /// its fallback authorization policy do apply.
+    /// An address other than loopback or a Unix socket denies anonymous calls; see <see cref="EtcdApiOptions.AccessPolicy"/>. The application's
+    /// server, endpoints and middleware are not affected, and do not apply to the API. Its gRPC interceptors and its authentication do apply. Its
+    /// fallback authorization policy can reject a caller, but opens no such address.
     /// </remarks>
     public static IServiceCollection AddEtcdServer(this IServiceCollection services, EndPoint address, EtcdTls? tls = null)
     {

@@ -61,16 +61,23 @@ public sealed class EtcdApiOptions
     /// Whether unauthenticated clients may read and write keys under a <see cref="ConfidentialPrefix"/>, such as sessions and data protection keys.
     /// </summary>
     /// <value>
-    /// Default false: until <c>auth enable</c>, a client needs a certificate or the application's authorization to access those keys. The same
+    /// Default false: until <c>auth enable</c>, a client needs a certificate or <see cref="AccessPolicy"/> to access those keys. The same
     /// applies to snapshots, adding or moving members, and changing users, because these would expose the keys. If the application has no
     /// confidential keys, nothing is restricted.
     /// </value>
     public bool ServesConfidentialKeys { get; set; }
 
+    /// <summary>
+    /// The name of the application's authorization policy whose users have full access until <c>auth enable</c>, also to confidential keys. It is
+    /// evaluated with its own authentication schemes.
+    /// </summary>
+    /// <value>Default null: beyond loopback, a user who is signed in to the application is anonymous. An unknown name fails the start.</value>
+    public string? AccessPolicy { get; set; }
+
     /// <summary>Whether every client that reaches the API may read and change the store until <c>auth enable</c>.</summary>
     /// <value>
-    /// Default false: an address other than loopback or a Unix socket serves only probes and metrics, unless the client has a certificate or the
-    /// application's authorization. Set it only if something else, such as a service mesh, keeps other clients away.
+    /// Default false: an address other than loopback or a Unix socket serves only probes and metrics, unless the client has a certificate or satisfies
+    /// <see cref="AccessPolicy"/>. Set it only if something else, such as a service mesh, keeps other clients away.
     /// </value>
     public bool AllowsAnonymousClients { get; set; }
 

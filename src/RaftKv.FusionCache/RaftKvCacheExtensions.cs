@@ -42,7 +42,7 @@ public static class RaftKvCacheExtensions
             KeyTrackingMemoryCache keyTrackingCache = new(
                 hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
             CacheKeyLocker locker = new();
-            FusionCache cache = new(options, keyTrackingCache, new GuardedLogger<FusionCache>(provider), locker);
+            FusionCache cache = new(options, keyTrackingCache, new KeyHidingCacheLogger(new GuardedLogger<FusionCache>(provider)), locker);
             RunningFactoryTracker runningFactories = new(options, locker);
             attachBackplane(provider, cache, options, keyTrackingCache, runningFactories);
             CacheValueSerializer serializer = new(provider);

@@ -1,4 +1,7 @@
+using System.Security.Claims;
+using Microsoft.AspNetCore.Authentication;
 using Microsoft.AspNetCore.Authorization;
+using Microsoft.AspNetCore.Authorization.Policy;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
@@ -14,10 +17,25 @@ internal static class EndpointAuthorizationInspector
         && endpoint.Metadata.GetMetadata<IAllowAnonymous>() is null
         && (endpoint.Metadata.Any(IsRequirement) || HasFallbackPolicy(context.RequestServices));
 
-    /// <summary>Whether the application has a policy for the endpoints that have none of their own.</summary>
-    public static bool HasFallbackPolicy(IServiceProvider services) =>
+    /// <summary>Whether an item of an endpoint's metadata says who is admitted. Any other leaves that to the default policy.</summary>
+    public static bool NamesUsers(object metadata) => metadata is AuthorizationPolicy or IAuthorizationRequirementData
+        || (metadata is IAuthorizeData data && !(string.IsNullOrWhiteSpace(data.Policy) && string.IsNullOrWhiteSpace(data.Roles)));
+
+    /// <summary>Runs the steps of ASP.NET Core's authorization middleware, without rejecting the request.</summary>
+    /// <remarks>If the policy is satisfied, the user of its schemes becomes the request's user, whom the audit trail then names.</remarks>
+    public static async Task<bool> SatisfiesAsync(HttpContext context, AuthorizationPolicy policy)
+    {
+        IPolicyEvaluator evaluator = context.RequestServices.GetRequiredService<IPolicyEvaluator>();
+        ClaimsPrincipal previousUser = context.User;
+        AuthenticateResult authentication = await evaluator.AuthenticateAsync(policy, context).ConfigureAwait(false);
+        bool isSatisfied = (await evaluator.AuthorizeAsync(policy, authentication, context, context).ConfigureAwait(false)).Succeeded;
+        if (!isSatisfied)
+            context.User = previousUser;
+        return isSatisfied;
+    }
+
+    private static bool HasFallbackPolicy(IServiceProvider services) =>
         services.GetService<IOptions<AuthorizationOptions>>()?.Value.FallbackPolicy is not null;
 
-    /// <summary>Whether an item of an endpoint's metadata makes the authorization middleware evaluate a policy.</summary>
-    public static bool IsRequirement(object metadata) => metadata is IAuthorizeData or AuthorizationPolicy or IAuthorizationRequirementData;
+    private static bool IsRequirement(object metadata) => metadata is IAuthorizeData or AuthorizationPolicy or IAuthorizationRequirementData;
 }

@@ -35,7 +35,10 @@ public static class WebExtensions
     /// <c>Last-Event-ID</c>, and ends when the application stops or the store is unavailable, so that a browser reconnects.
     /// </summary>
     /// <param name="store">The store.</param>
-    /// <param name="keys">The keys. The consumer receives all of their values.</param>
+    /// <param name="keys">
+    /// The keys. The consumer receives all of their values, except for live settings and the keys of a <see cref="ConfidentialPrefix"/>. To send
+    /// those, choose a range within their prefix.
+    /// </param>
     /// <param name="http">The request.</param>
     /// <param name="options">The feed's options.</param>
     /// <returns>
@@ -50,7 +53,7 @@ public static class WebExtensions
     /// <inheritdoc cref="StreamFeedAsync(IKeyValueStore, KeyRange, HttpContext, FeedOptions)" path="/summary|/exception"/>
     /// <typeparam name="T">The type of the events' data.</typeparam>
     /// <param name="store">The store.</param>
-    /// <param name="keys">The keys.</param>
+    /// <param name="keys">The keys. Confidential keys and live settings are omitted, unless the range lies within their prefix.</param>
     /// <param name="http">The request.</param>
     /// <param name="toData">Returns the data of a put or a delete, or null to omit the event.</param>
     /// <param name="options">The feed's options.</param>
@@ -67,6 +70,8 @@ public static class WebExtensions
     private static IAsyncEnumerable<FeedEvent> ReadFeed(IKeyValueStore store, KeyRange keys, HttpContext http, FeedOptions? options)
     {
         ArgumentNullException.ThrowIfNull(http);
-        return store.ReadFeedAsync(keys, http.Request.Headers["Last-Event-ID"], options);
+        IAsyncEnumerable<FeedEvent> feed = store.ReadFeedAsync(keys, http.Request.Headers["Last-Event-ID"], options);
+        ConfidentialKeyRanges hiddenKeys = FeedKeyFilter.FindHiddenKeys(http.RequestServices, store, keys);
+        return feed.Where(next => !hiddenKeys.Contains(next.Key));
     }
 }

@@ -3,6 +3,9 @@ namespace RaftKv;
 /// <summary>The set of keys under confidential prefixes, which are hidden from unauthorized users.</summary>
 internal sealed class ConfidentialKeyRanges(IEnumerable<string> prefixes)
 {
+    /// <summary>The default prefix of the data protection keys. It is always hidden, because another application of the cluster may use it.</summary>
+    public const string DataProtectionPrefix = "data-protection/";
+
     // Sorted by start key. Every range has an end, because UTF-8 never contains the byte 255.
     private readonly KeyRange[] _ranges =
     [

@@ -1,8 +1,8 @@
 namespace RaftKv;
 
 /// <summary>
-/// Marks a key prefix as confidential, so that this application's console and etcd API hide it from unauthorized users. Register it as a service:
-/// <c>services.AddSingleton(new ConfidentialPrefix("tokens/"))</c>.
+/// Marks a key prefix as confidential, so that this application's console, etcd API and feeds for browsers hide it from unauthorized users.
+/// Register it as a service: <c>services.AddSingleton(new ConfidentialPrefix("tokens/"))</c>.
 /// </summary>
 /// <remarks>The distributed cache and the data protection keys are marked automatically. The application's own code can read all keys.</remarks>
 public sealed class ConfidentialPrefix

@@ -57,7 +57,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         LeaderLossMonitor = new LeaderLossMonitor(_node.CallTimeout, (key, readOptions) => RangeAsync(key, readOptions));
         HistoryIdReader = new HistoryIdReader(_node, _reader);
         _beginSnapshotCopy = () =>
-            StoreSnapshotCopy.CheckpointAndOpen(_machine, _reader, _node.Status.ActiveFormat.Machine, options.CreateBackupKeyRing().Current);
+            StoreSnapshotCopy.CheckpointAndOpen(_machine, _reader, _node.Status.ActiveFormat.Machine, options.RequireKeyForNewBackup());
         if (options.ServesOperators)
             _node.ServeOperators(new OperatorRequestHandler(this, _beginSnapshotCopy, options).Serve);
     }
@@ -623,6 +623,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// </remarks>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.Busy"/>, the store was replaced by another member's snapshot during the backup. Take the backup again.
+    /// With <see cref="RaftKvError.InvalidOptions"/>, the encryption key is blank or a placeholder, and nothing was written.
     /// </exception>
     [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<BackupResult> BackupAsync(

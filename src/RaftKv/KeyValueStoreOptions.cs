@@ -95,6 +95,9 @@ public sealed class KeyValueStoreOptions : StoreOptionsBase
     /// <inheritdoc cref="Node.Start.NewStoreChecks"/>
     internal Node.Start.NewStoreChecks NewStoreChecks { get; set; } = new();
 
+    /// <summary>The name of the setting for the backup encryption key, if the configuration has it without a value.</summary>
+    internal string? BlankBackupKeySetting { get; set; }
+
     /// <summary>Whether any option limits the history, or turns its limit off.</summary>
     internal bool HasHistoryOption => HistoryBytesMax is not null || HistoryRevisionsMax > 0 || HistoryTimeMax > TimeSpan.Zero;
 
@@ -102,6 +105,18 @@ public sealed class KeyValueStoreOptions : StoreOptionsBase
     internal KeyValueStoreOptions Copy() => (KeyValueStoreOptions)MemberwiseClone();
 
     internal BackupKeyRing CreateBackupKeyRing() => new(BackupEncryptionKey, PreviousBackupEncryptionKey);
+
+    /// <summary>Returns the key for a backup on request, or null for a plain one.</summary>
+    /// <remarks>A store without continuous backups opens with a key that fails here, because it may need that key only for a restore.</remarks>
+    internal BackupKey? RequireKeyForNewBackup()
+    {
+        string? error = BlankBackupKeySetting is { } setting
+            ? BackupKeyRing.DescribeBlankKey(setting)
+            : BackupKeyRing.GetValidationError(nameof(BackupEncryptionKey), BackupEncryptionKey, encrypts: true);
+        return error is null
+            ? CreateBackupKeyRing().Current
+            : throw new RaftKvException(error, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+    }
 
     /// <summary>Divides the memory budget among the components.</summary>
     internal StoreMemory DivideMemoryBudget()

@@ -1,10 +1,8 @@
 using System.Net;
 using System.Net.Http.Json;
-using System.Security.Claims;
-using Microsoft.AspNetCore.Authentication;
+using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
-using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using RaftKv.Hosting;
@@ -33,6 +31,9 @@ public sealed class AccessTests : IAsyncDisposable
     [InlineData("anonymous group")]
     [InlineData("authorization that a group overrides")]
     [InlineData("blank policy name")]
+    [InlineData("default policy")]
+    [InlineData("default policy and write policy")]
+    [InlineData("only a scheme")]
     public async Task The_console_serves_nobody_until_access_is_chosen_on_the_console_itself(string choice)
     {
         await StartAsync(
@@ -43,6 +44,10 @@ public sealed class AccessTests : IAsyncDisposable
                 "anonymous group" => app.MapGroup("").AllowAnonymous().MapRaftKvConsole("/raftkv"),
                 "authorization that a group overrides" => app.MapGroup("").AllowAnonymous().MapRaftKvConsole("/raftkv").RequireAuthorization(Staff),
                 "blank policy name" => app.MapRaftKvConsole("/raftkv").RequireAuthorization(""),
+                "default policy" => app.MapRaftKvConsole("/raftkv").RequireAuthorization(),
+                "default policy and write policy" =>
+                    app.MapRaftKvConsole("/raftkv", static console => console.WritePolicy = Staff).RequireAuthorization(),
+                "only a scheme" => app.MapRaftKvConsole("/raftkv").RequireAuthorization(new AuthorizeAttribute { AuthenticationSchemes = Customers }),
                 _ => app.MapRaftKvConsole("/raftkv"),
             },
             hasFallbackPolicy: choice == "fallback policy");
@@ -53,17 +58,23 @@ public sealed class AccessTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_choice_on_the_console_admits_callers_from_any_address_and_by_any_name(bool allowsAnonymous)
+    [InlineData("anonymous")]
+    [InlineData("policy name")]
+    [InlineData("inline policy")]
+    [InlineData("role")]
+    public async Task A_choice_on_the_console_admits_callers_from_any_address_and_by_any_name(string choice)
     {
-        await StartAsync(app => _ = allowsAnonymous
-            ? app.MapRaftKvConsole("/raftkv").AllowAnonymous()
-            : app.MapRaftKvConsole("/raftkv").RequireAuthorization(Staff));
+        await StartAsync(app => _ = choice switch
+        {
+            "anonymous" => app.MapRaftKvConsole("/raftkv").AllowAnonymous(),
+            "policy name" => app.MapRaftKvConsole("/raftkv").RequireAuthorization(Staff),
+            "role" => app.MapRaftKvConsole("/raftkv").RequireAuthorization(new AuthorizeAttribute { Roles = Staff, AuthenticationSchemes = Staff }),
+            _ => app.MapRaftKvConsole("/raftkv").RequireAuthorization(static policy => policy.AddAuthenticationSchemes(Staff).RequireUserName("sue")),
+        });
 
         foreach (string path in Paths)
             Assert.Equal(HttpStatusCode.OK, await GetAsync(path, (Staff, "sue"), (CallerHeader, "192.0.2.1"), ("Host", "shop.example")));
-        Assert.Equal(allowsAnonymous ? HttpStatusCode.OK : HttpStatusCode.Unauthorized, await GetAsync("api/keys"));
+        Assert.Equal(choice == "anonymous" ? HttpStatusCode.OK : HttpStatusCode.Unauthorized, await GetAsync("api/keys"));
         Assert.DoesNotContain(_log.Warnings, static line => line.EventId == 190);
     }
 
@@ -82,7 +93,7 @@ public sealed class AccessTests : IAsyncDisposable
     [Fact]
     public async Task The_write_policy_is_evaluated_with_its_own_schemes()
     {
-        await StartAsync(static app => app.MapRaftKvConsole("/raftkv", static console => console.WritePolicy = Staff).RequireAuthorization());
+        await StartAsync(MapForCustomersAndStaff);
         _browser.DefaultRequestHeaders.Add(Customers, "carl");
 
         Assert.Equal((HttpStatusCode.Forbidden, HttpStatusCode.Forbidden, HttpStatusCode.Forbidden), await TryPrivilegesAsync());
@@ -103,7 +114,7 @@ public sealed class AccessTests : IAsyncDisposable
     [Fact]
     public async Task Live_settings_are_shown_only_to_users_who_may_write()
     {
-        await StartAsync(static app => app.MapRaftKvConsole("/raftkv", static console => console.WritePolicy = Staff).RequireAuthorization());
+        await StartAsync(MapForCustomersAndStaff);
         await Store.PutAsync("settings/Db/Password", "hunter2");
 
         Assert.Equal(HttpStatusCode.Forbidden, await GetAsync("api/key?key=settings/Db/Password", (Customers, "carl")));
@@ -134,6 +145,9 @@ public sealed class AccessTests : IAsyncDisposable
         _log.Dispose();
     }
 
+    private static void MapForCustomersAndStaff(WebApplication app) =>
+        app.MapRaftKvConsole("/raftkv", static console => console.WritePolicy = Staff).RequireAuthorization(Customers);
+
     private async Task<HttpStatusCode> GetAsync(string path, params (string Name, string Value)[] headers)
     {
         using HttpRequestMessage request = new(HttpMethod.Get, path);
@@ -159,6 +173,7 @@ public sealed class AccessTests : IAsyncDisposable
         builder.Services.AddAuthorization(options =>
         {
             options.AddPolicy(Staff, static policy => policy.AddAuthenticationSchemes(Staff).RequireAuthenticatedUser());
+            options.AddPolicy(Customers, static policy => policy.RequireAuthenticatedUser());
             options.FallbackPolicy = hasFallbackPolicy ? options.DefaultPolicy : null;
         });
         _app = builder.Build();
@@ -174,20 +189,5 @@ public sealed class AccessTests : IAsyncDisposable
         _browser.DefaultRequestHeaders.Add("X-RaftKv-Console", "1");
         await Store.PutAsync("apple", "1");
         await Store.PutAsync("tokens/1", "1");
-    }
-
-    private sealed class HeaderScheme : IAuthenticationHandler
-    {
-        private (string Name, HttpContext Http) _request;
-
-        public Task InitializeAsync(AuthenticationScheme scheme, HttpContext context) => Task.FromResult(_request = (scheme.Name, context));
-
-        public Task<AuthenticateResult> AuthenticateAsync() => Task.FromResult(_request.Http.Request.Headers[_request.Name] is [{ } user]
-            ? AuthenticateResult.Success(new(new ClaimsPrincipal(new ClaimsIdentity([new(ClaimTypes.Name, user)], _request.Name)), _request.Name))
-            : AuthenticateResult.NoResult());
-
-        public Task ChallengeAsync(AuthenticationProperties? properties) => Results.Unauthorized().ExecuteAsync(_request.Http);
-
-        public Task ForbidAsync(AuthenticationProperties? properties) => Results.StatusCode(403).ExecuteAsync(_request.Http);
     }
 }

@@ -67,10 +67,10 @@ public sealed class SecretsTests : IAsyncDisposable
         await StartAsync(app => _ = how switch
         {
             "policy" => app.MapRaftKvConsole("/raftkv", static console => console.WritePolicy = "Operators").AllowAnonymous(),
-            "authorized" => app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = true).RequireAuthorization(),
+            "authorized" => app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = true).RequireAuthorization("Operators"),
             "everybody" => app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = console.ShowsConfidentialKeys = true)
                 .AllowAnonymous(),
-            _ => app.MapRaftKvConsole("/raftkv").RequireAuthorization(),
+            _ => app.MapRaftKvConsole("/raftkv").RequireAuthorization("Operators"),
         });
         if (how == "policy")
             AssertHasNoSecret(await _browser.GetStringAsync("raftkv/api/keys"));

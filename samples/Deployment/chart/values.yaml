@@ -22,7 +22,11 @@ tls:
   clientSecret: ""
   peerSecret: ""
 
-# Only members reach the port for peers, and only these pods the port for clients.
+# Each port needs its secret, unless its value here is true. Any pod that reaches that port can then read and change all keys.
+allowAnonymousClients: false
+allowUnauthenticatedMembers: false
+
+# Only members reach the port for peers, and only these pods the port for clients, if your network plugin enforces policies.
 networkPolicy:
   enabled: true
   clients:

@@ -38,7 +38,9 @@ internal sealed class BackupKeyFileOptions(IDictionary environmentVariables)
     {
         if (ResolveKey(parsed, _currentKeyOption, nameof(KeyValueStoreOptions.BackupEncryptionKey), encrypts: true) is { } key)
             return new BackupKey(key);
-        return Array.Find(["RAFTKV_BACKUP_ENCRYPTION_KEY", "RAFTKV_BACKUP_ENCRYPTION_KEY_FILE"], environmentVariables.Contains) is { } blankVariable
+        string[] variables =
+            ["RAFTKV_BACKUP_ENCRYPTION_KEY", "RAFTKV_BACKUP_ENCRYPTION_KEY_FILE", "ETCD_BACKUP_ENCRYPTION_KEY_FILE", "RaftKv__BackupEncryptionKey"];
+        return Array.Find(variables, environmentVariables.Contains) is { } blankVariable
             ? throw new SettingsException(BackupKeyRing.DescribeBlankKey(blankVariable))
             : null;
     }

@@ -40,6 +40,7 @@ internal sealed class ServerSettings
             "--backup-folder", BucketUrlResolver.PathOrNull(_backupOptions?.Folder), DataDirectory) is { } backupFolderError)
             throw new SettingsException(backupFolderError);
         ClientListenAddresses = ClientListenAddress.ListFromFlags(flags);
+        ListedHosts = flags.GetAllowList("host-whitelist");
         Tls = new TlsSettings(flags, DataDirectory);
         Tracing = TracingSettings.FromFlags(flags);
         PeerUrlResolver = new PeerUrlResolver(flags);
@@ -71,7 +72,7 @@ internal sealed class ServerSettings
     public TlsSettings Tls { get; }
 
     /// <summary>The names by which HTTP without TLS may reach the server. If there is none, or one is <c>*</c>, any name may.</summary>
-    public string[] ListedHosts => _flags.GetList("host-whitelist");
+    public string[] ListedHosts { get; }
 
     /// <summary>The idle time before a client is pinged, and the timeout for its response. Null if pings are disabled.</summary>
     public (TimeSpan Interval, TimeSpan Timeout)? KeepAlive =>

@@ -20,7 +20,7 @@ namespace RaftKv.Etcd.Calls;
 /// </summary>
 internal sealed class CallGate(
     KeyValueStore store, EtcdAlarmAdapter alarms, RequestAuthorizer authorizer, EtcdMetrics metrics, IOptions<EtcdApiOptions> options,
-    TimeProvider time,
+    TimeProvider time, AnonymousClientGuard anonymousGuard,
     MemberStartupService startup, CallAuditRecorder auditRecorder, GuardedLogger<CallGate> logger)
 {
     /// <summary>The path prefix of the KV service.</summary>
@@ -150,7 +150,7 @@ internal sealed class CallGate(
             throw EtcdErrorStatus.DeadlineExceeded.ToException();
         if (ClientRequiresLeader(context) && store.Leader is null)
             throw EtcdErrorStatus.NoLeader.ToException();
-        if (!authorizer.IsAuthEnabled && AnonymousClientGuard.Denies(context))
+        if (!authorizer.IsAuthEnabled && anonymousGuard.FindRefusal(context) is not null)
             return AdmitOnlyWithAuthenticationAsync(context);
         // The doctor's call does not wait, because operators need it most when no leader appears.
         return startup.MustCallsWaitForStartup && context.Method != FactsMethodPath
@@ -163,7 +163,7 @@ internal sealed class CallGate(
         // A member that lags may not know yet that authentication is enabled, and clients do not retry a denial.
         await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
         if (!authorizer.IsAuthEnabled)
-            AnonymousClientGuard.RejectIfDenied(context);
+            anonymousGuard.RejectIfDenied(context);
         await AdmitAsync(context).ConfigureAwait(false);
     }
 

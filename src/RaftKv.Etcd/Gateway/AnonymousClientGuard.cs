@@ -1,35 +1,44 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Listening;
+using RaftKv.Etcd.Users;
 
 namespace RaftKv.Etcd.Gateway;
 
-/// <summary>
-/// While authentication is disabled, denies anonymous calls on the connections that have this feature. The listener's address decides which those
-/// are. The caller's address cannot, because a sidecar forwards remote clients from loopback.
-/// </summary>
-internal sealed class AnonymousClientGuard
+/// <summary>Decides which calls are denied while authentication is disabled.</summary>
+internal sealed class AnonymousClientGuard(AuthStore authStore, IOptions<EtcdApiOptions> options)
 {
-    private const string Reason = "authentication is not enabled, and this address does not serve anonymous clients. Add users and run "
-        + "'etcdctl auth enable' through a loopback address, require client certificates, or set EtcdApiOptions.AllowsAnonymousClients";
+    private const string ClosedReason = "authentication is not enabled, and this address does not serve anonymous clients. Add users and run "
+        + "'etcdctl auth enable' through a loopback address, require client certificates, or set EtcdApiOptions.AccessPolicy or "
+        + "EtcdApiOptions.AllowsAnonymousClients";
+
+    private const string SalvagedReason = "the store comes from a salvage that may have lost its users, so this address does not serve anonymous "
+        + "clients. Through a loopback address, check the users and run 'etcdctl auth enable', or run 'etcdctl auth disable' to serve everyone";
 
     private const string HealthServicePrefix = "/grpc.health.v1.Health/";
 
-    /// <summary>Whether a client has neither a certificate nor the application's authorization.</summary>
+    /// <summary>Whether a client has no certificate, and the application has not named it either.</summary>
+    /// <remarks>A fallback policy usually admits every customer, so it counts only on a listener that other machines cannot reach.</remarks>
     public static bool IsAnonymous(HttpContext http) =>
-        http.Connection.ClientCertificate is null && !EndpointAuthorizationInspector.IsAuthorized(http);
+        http.Connection.ClientCertificate is null && http.Features.Get<AccessPolicyFeature>() is null
+        && (http.Features.Get<PublicListenerFeature>() is not null || !EndpointAuthorizationInspector.IsAuthorized(http));
 
-    /// <summary>Whether a call is denied unless authentication is enabled.</summary>
-    public static bool Denies(ServerCallContext context)
+    /// <summary>Returns why a request is denied unless authentication is enabled, or null if it is admitted.</summary>
+    public string? FindRefusal(HttpContext http)
     {
-        HttpContext http = context.ResolveHttpContext();
-        return http.Features.Get<AnonymousClientGuard>() is not null && IsAnonymous(http)
-            && !context.Method.StartsWith(HealthServicePrefix, StringComparison.Ordinal);
+        string? reason = !options.Value.AllowsAnonymousClients ? ClosedReason : authStore.MayHaveLostUsers ? SalvagedReason : null;
+        return reason is not null && http.Features.Get<PublicListenerFeature>() is not null && IsAnonymous(http) ? reason : null;
     }
 
-    /// <summary>Rejects a call that <see cref="Denies"/> applies to. Call it only while authentication is disabled.</summary>
-    public static void RejectIfDenied(ServerCallContext context)
+    /// <inheritdoc cref="FindRefusal(HttpContext)"/>
+    public string? FindRefusal(ServerCallContext context) =>
+        context.Method.StartsWith(HealthServicePrefix, StringComparison.Ordinal) ? null : FindRefusal(context.ResolveHttpContext());
+
+    /// <summary>Rejects a call that has a refusal. Call it only while authentication is disabled.</summary>
+    public void RejectIfDenied(ServerCallContext context)
     {
-        if (Denies(context))
-            throw new RpcException(new Status(StatusCode.PermissionDenied, $"etcdserver: permission denied: {Reason}"));
+        if (FindRefusal(context) is { } reason)
+            throw new RpcException(new Status(StatusCode.PermissionDenied, $"etcdserver: permission denied: {reason}"));
     }
 }

@@ -3,6 +3,8 @@ using System.IO.Pipelines;
 using System.Net.WebSockets;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using RaftKv.Etcd.Listening;
+using RaftKv.Etcd.Users;
 
 namespace RaftKv.Etcd.Gateway;
 
@@ -32,7 +34,8 @@ internal static class GatewayWebSocketHandler
         // The access checks must see the caller as they would on the upgrade request.
         callContext.SetEndpoint(http.GetEndpoint());
         callContext.Features.Set(http.Features.Get<ITlsConnectionFeature>());
-        callContext.Features.Set(http.Features.Get<AnonymousClientGuard>());
+        callContext.Features.Set(http.Features.Get<PublicListenerFeature>());
+        callContext.Features.Set(http.Features.Get<AccessPolicyFeature>());
         callContext.Features.Set<IHttpRequestLifetimeFeature>(new WebSocketLifetimeFeature(http) { RequestAborted = callEndedSource.Token });
         callContext.Features.Set(http.Features.Get<IHttpConnectionFeature>());
         callContext.Features.Set<IHttpResponseFeature>(new WebSocketResponseFeature(http, responseStream));

@@ -38,13 +38,15 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
     /// <summary>Adds a port.</summary>
     /// <param name="address">Where to listen.</param>
     /// <param name="tls">The certificates, or null for no TLS.</param>
-    /// <param name="feature">An object that the port's requests see as a feature, or null.</param>
-    public void Listen<TFeature>(EndPoint address, EtcdTls? tls, TFeature? feature) where TFeature : class
+    /// <param name="feature">An object that the port's requests see as a feature.</param>
+    public void Listen<TFeature>(EndPoint address, EtcdTls? tls, TFeature feature) where TFeature : class
     {
+        PublicListenerFeature? publicListener = PublicListenerFeature.For(address);
         // Applies to the endpoints that are added next.
         kestrel.ConfigureEndpointDefaults(options => options.Use(next => connection =>
         {
             connection.Features.Set(feature);
+            connection.Features.Set(publicListener);
             return next(connection);
         }));
         if (tls is null)

@@ -22,13 +22,13 @@ internal sealed class AuthService(
         {
             throw EtcdErrorStatus.RootPasswordEmpty.ToException();
         }
-        await authStore.UpdateAtomicallyAsync(AuthDataEditor.EnableAuth, context.CancellationToken).ConfigureAwait(false);
+        await authStore.SwitchAuthenticationAsync(AuthDataEditor.EnableAuth, context.CancellationToken).ConfigureAwait(false);
         return new AuthEnableResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override async Task<AuthDisableResponse> AuthDisable(AuthDisableRequest request, ServerCallContext context)
     {
-        await authStore.UpdateAtomicallyAsync(AuthDataEditor.DisableAuth, context.CancellationToken).ConfigureAwait(false);
+        await authStore.SwitchAuthenticationAsync(AuthDataEditor.DisableAuth, context.CancellationToken).ConfigureAwait(false);
         return new AuthDisableResponse { Header = headers.ForCurrentRevision() };
     }
 

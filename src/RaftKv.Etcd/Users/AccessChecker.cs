@@ -11,7 +11,8 @@ namespace RaftKv.Etcd.Users;
 
 /// <summary>Checks the permissions of a call's user. While authentication is disabled, only confidential keys are protected.</summary>
 internal sealed class AccessChecker(
-    AuthStore authStore, IAuthTokenProvider tokenProvider, ConfidentialKeyGuard confidentialKeyGuard, IOptions<EtcdApiOptions> options)
+    AuthStore authStore, IAuthTokenProvider tokenProvider, AnonymousClientGuard anonymousGuard, ConfidentialKeyGuard confidentialKeyGuard,
+    IOptions<EtcdApiOptions> options)
 {
     private const string BearerPrefix = "Bearer ";
 
@@ -53,7 +54,7 @@ internal sealed class AccessChecker(
         AuthData data = authStore.Current;
         if (!data.Enabled)
         {
-            AnonymousClientGuard.RejectIfDenied(context);
+            anonymousGuard.RejectIfDenied(context);
             confidentialKeyGuard.RequireAccess(context, key, rangeEnd);
         }
         else if (!KeyPermissionChecker.IsAllowed(data, AuthenticateForKeys(data, context), permission, key, rangeEnd))
@@ -77,14 +78,14 @@ internal sealed class AccessChecker(
     /// do not fail because the stream's token has expired.
     /// </summary>
     public AccessChecker BindToStreamUser(ServerCallContext context) =>
-        new(authStore, tokenProvider, confidentialKeyGuard, options)
+        new(authStore, tokenProvider, anonymousGuard, confidentialKeyGuard, options)
         {
             _streamUser = FindCaller(context) is (var user, IsOutdated: false) ? user : null,
         };
 
     /// <summary>Returns the checks for one request, which share the verification of its credentials. They are not thread-safe.</summary>
     public AccessChecker ForOneRequest() =>
-        new(authStore, tokenProvider, confidentialKeyGuard, options) { _streamUser = _streamUser, _remembersCaller = true };
+        new(authStore, tokenProvider, anonymousGuard, confidentialKeyGuard, options) { _streamUser = _streamUser, _remembersCaller = true };
 
     /// <summary>Whether the caller may access all keys, as root may.</summary>
     public bool HasPermissionForAllKeys(ServerCallContext context) => authStore.Current is { Enabled: true } data

@@ -1,7 +1,9 @@
 using System.Security.Cryptography;
 using Google.Protobuf;
+using RaftKv.Backups;
 using RaftKv.Etcd.Wire;
 using RaftKv.Etcd.Wire.Stored;
+using RaftKv.Records;
 
 namespace RaftKv.Etcd.Users;
 
@@ -20,8 +22,25 @@ internal sealed class AuthStore(KeyValueStore store)
 
     private readonly ParsedStoreRecordCache<AuthData> _recordCache = new(store.Records, RecordName, Parse) { ThrowsUntilStoreIsOpen = true };
 
+    private readonly ParsedStoreRecordCache<object> _salvageRecordCache =
+        new(store.Records, SalvagedCopyFinisher.SalvagedRecordName, static _ => new object()) { ThrowsUntilStoreIsOpen = true };
+
     /// <summary>This member's local state.</summary>
     public AuthData Current => _recordCache.Value;
+
+    /// <summary>Whether authentication may be off only because a salvage has lost the users.</summary>
+    public bool MayHaveLostUsers => _salvageRecordCache.ValueOrNull is not null;
+
+    /// <summary>Enables or disables authentication. That decision also ends the doubt of <see cref="MayHaveLostUsers"/>.</summary>
+    public async Task SwitchAuthenticationAsync(Action<AuthData> change, CancellationToken cancellationToken)
+    {
+        await UpdateAtomicallyAsync(change, cancellationToken).ConfigureAwait(false);
+        if (MayHaveLostUsers)
+        {
+            RecordChange deletion = new() { Name = SalvagedCopyFinisher.SalvagedRecordName, IsDeletion = true };
+            await store.Records.ChangeAsync([deletion], cancellationToken).ConfigureAwait(false);
+        }
+    }
 
     /// <summary>Updates the state with compare-and-swap, and retries on a conflict.</summary>
     /// <param name="change">Modifies a copy of the state, or throws to reject the change. It may run more than once.</param>

@@ -6,16 +6,13 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>
-/// While authentication is disabled, protects the application's confidential keys from clients that have neither a certificate nor the application's
-/// authorization.
-/// </summary>
+/// <summary>While authentication is disabled, protects the application's confidential keys from anonymous clients.</summary>
 internal sealed class ConfidentialKeyGuard(IEnumerable<ConfidentialPrefix> prefixes, IOptions<EtcdApiOptions> options)
 {
     private static readonly Status DeniedStatus = new(
         StatusCode.PermissionDenied,
         "etcdserver: permission denied: the application has confidential keys, which this request could reach. Such a request needs a client "
-        + "certificate, the application's authorization, or EtcdApiOptions.ServesConfidentialKeys");
+        + "certificate, EtcdApiOptions.AccessPolicy, or EtcdApiOptions.ServesConfidentialKeys");
 
     private readonly ConfidentialKeyRanges _confidentialRanges = options.Value.ServesConfidentialKeys
         ? ConfidentialKeyRanges.None

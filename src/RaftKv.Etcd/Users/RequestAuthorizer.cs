@@ -11,7 +11,8 @@ namespace RaftKv.Etcd.Users;
 
 /// <summary>Defines the permissions that each request needs.</summary>
 internal sealed class RequestAuthorizer(
-    AccessChecker accessChecker, ConfidentialKeyGuard confidentialKeyGuard, KeyValueStore store, IOptions<EtcdApiOptions> options)
+    AccessChecker accessChecker, AnonymousClientGuard anonymousGuard, ConfidentialKeyGuard confidentialKeyGuard, KeyValueStore store,
+    IOptions<EtcdApiOptions> options)
 {
     private const int ChecksMax = 3;
 
@@ -23,7 +24,7 @@ internal sealed class RequestAuthorizer(
 
     /// <inheritdoc cref="AccessChecker.BindToStreamUser"/>
     public RequestAuthorizer BindToStreamUser(ServerCallContext context) =>
-        new(accessChecker.BindToStreamUser(context), confidentialKeyGuard, store, options);
+        new(accessChecker.BindToStreamUser(context), anonymousGuard, confidentialKeyGuard, store, options);
 
     /// <summary>Rejects a request if its user lacks a required permission.</summary>
     /// <param name="context">The call.</param>
@@ -47,12 +48,12 @@ internal sealed class RequestAuthorizer(
         if (accessChecker.IsAuthEnabled)
             return false;
         // Authentication may have been disabled since the call was admitted.
-        AnonymousClientGuard.RejectIfDenied(context);
+        anonymousGuard.RejectIfDenied(context);
         return !confidentialKeyGuard.IsClientRestricted(context);
     }
 
     private RequestAuthorizer ForOneRequest(bool hasPassedBarrier) =>
-        new(accessChecker.ForOneRequest(), confidentialKeyGuard, store, options) { _hasPassedBarrier = hasPassedBarrier };
+        new(accessChecker.ForOneRequest(), anonymousGuard, confidentialKeyGuard, store, options) { _hasPassedBarrier = hasPassedBarrier };
 
     // Looking up a lease may wait for the leader. If permissions changed meanwhile, the earlier checks are repeated.
     private async ValueTask CheckUntilStableAsync(ServerCallContext context, object request)

@@ -16,7 +16,7 @@ namespace RaftKv.Etcd.Users;
 /// </remarks>
 internal sealed class RootLoginMiddleware(
     AuthStore authStore, IAuthTokenProvider tokenProvider, PasswordAuthenticator authenticator, KeyValueStore store, ILoggerFactory loggers,
-    BrowserRequestPolicy browserPolicy, IOptions<EtcdApiOptions> apiOptions)
+    BrowserRequestPolicy browserPolicy, AnonymousClientGuard anonymousGuard, IOptions<EtcdApiOptions> apiOptions)
 {
     private const string CookieName = "raftkv-token";
     private const string BasicSchemePrefix = "Basic ";
@@ -48,7 +48,8 @@ internal sealed class RootLoginMiddleware(
     {
         string? refusal = !apiOptions.Value.AllowsAnonymousClients
             ? "This path is only for users with the role root. Add such a user, and run 'etcdctl auth enable'."
-            : context.Connection.ClientCertificate is null ? browserPolicy.HostNames.FindRefusal(context.Request) : null;
+            : anonymousGuard.FindRefusal(context)
+                ?? (context.Connection.ClientCertificate is null ? browserPolicy.HostNames.FindRefusal(context.Request) : null);
         if (refusal is null)
             return next(context);
         (context.Response.StatusCode, context.Response.ContentType) = (StatusCodes.Status403Forbidden, "text/plain; charset=utf-8");

@@ -13,7 +13,7 @@ internal sealed class UnprotectedApiWarningService(
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
-    /// <summary>Whether a port was explicitly opened to clients without certificates.</summary>
+    /// <summary>Whether a port serves clients without certificates, and the operator should know that.</summary>
     public bool HasOpenPort { get; set; }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -22,8 +22,7 @@ internal sealed class UnprotectedApiWarningService(
         TaskCompletionSource applicationStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
         using (lifetime.ApplicationStarted.Register(applicationStarted.SetResult))
             await applicationStarted.Task.WaitAsync(stoppingToken).ConfigureAwait(false);
-        if (!HasOpenPort || services.GetService<IHostEnvironment>()?.IsDevelopment() == true
-            || EndpointAuthorizationInspector.HasFallbackPolicy(services))
+        if (!HasOpenPort || services.GetService<IHostEnvironment>()?.IsDevelopment() == true)
             return;
         while (!store.Completion.IsCompleted)
         {
@@ -31,7 +30,11 @@ internal sealed class UnprotectedApiWarningService(
             {
                 // Catch up first, because a lagging member may not know yet that authentication is enabled.
                 await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
-                if (!authStore.Current.Enabled)
+                if (authStore.Current.Enabled)
+                    return;
+                if (authStore.MayHaveLostUsers)
+                    ApiLog.ClosedAfterSalvage(logger);
+                else
                     ApiLog.Open(logger);
                 return;
             }

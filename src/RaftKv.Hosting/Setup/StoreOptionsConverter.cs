@@ -26,8 +26,8 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     public IReadOnlyList<string> FindErrors(Func<KeyValueStoreOptions, IEnumerable<string>> validate, IEnumerable<string> validKeys)
     {
         _errors.AddRange(FindPathErrors());
-        if (options is { BackupEncryptionKey: null, Backup: not null } && options.EmptySettings.Contains(nameof(options.BackupEncryptionKey)))
-            _errors.Add(BackupKeyRing.DescribeBlankKey(ConfigKey(nameof(options.BackupEncryptionKey))));
+        if (options.Backup is not null && BlankBackupKeySetting is { } blankSetting)
+            _errors.Add(BackupKeyRing.DescribeBlankKey(blankSetting));
         if (_errors.Count > 0)
             return _errors;
         KeyValueStoreOptions storeOptions = CreateOptions(null);
@@ -55,6 +55,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
             Certificates = options.Certificates ?? ReadCertificates(loggerFactory),
             Backup = options.Backup is { } backup ? backup with { Folder = ResolvePathOrUrl(backup.Folder) } : null,
             Restore = options.Restore is { } restore ? restore with { Folder = ResolvePathOrUrl(restore.Folder) } : null,
+            BlankBackupKeySetting = BlankBackupKeySetting,
             LoggerFactory = loggerFactory,
             MayBeRestoreDrill = options.SuspendBackgroundWork,
         }, nameof(options.DataDirectory), nameof(options.LogDirectory), nameof(options.ClusterId), nameof(options.Certificates),
@@ -69,6 +70,11 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     private string ClusterId => options.ClusterId ?? new KeyValueStoreOptions().ClusterId;
 
     private bool IsJoining => options.JoinsExisting || options.JoinThrough is not null;
+
+    private string? BlankBackupKeySetting =>
+        options.BackupEncryptionKey is null && options.EmptySettings.Contains(nameof(options.BackupEncryptionKey))
+            ? ConfigKey(nameof(options.BackupEncryptionKey))
+            : null;
 
     // The store's messages use property names. Replace them with configuration keys, which is what the user wrote.
     private string ReplaceNamesWithConfigKeys(string message, IEnumerable<string> validKeys) => Regex.Replace(

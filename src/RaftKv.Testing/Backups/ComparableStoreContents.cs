@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
+using RaftKv.Backups;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Storage.Mvcc;
@@ -35,7 +36,8 @@ internal sealed record ComparableStoreContents(
         ILookup<bool, string> records = view.ListBlobs(BlobNames.ForRecord([]), default, int.MaxValue)
             .Select(static blob => $"{DecodeLatin1(blob.Name[1..])}={Convert.ToHexString(StoredRecordTable.Decode("", blob.Value).Value.Span)}")
             .Where(static record => !record.StartsWith("raftkv/backup", StringComparison.Ordinal)
-                && !record.StartsWith("raftkv/restored", StringComparison.Ordinal))
+                && !record.StartsWith("raftkv/restored", StringComparison.Ordinal)
+                && !record.StartsWith(SalvagedCopyFinisher.SalvagedRecordName, StringComparison.Ordinal))
             .ToLookup(static record => record.StartsWith("raftkv/", StringComparison.Ordinal));
         ClusterTime clusterTime = ClusterClockRecord.Read(view).Reading.Time;
         List<LeaseChange> leases = LeaseRecord.ReadAll(view);

@@ -1,4 +1,5 @@
 using RaftKv.Backups;
+using RaftKv.Machine;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
@@ -45,6 +46,8 @@ internal static class SalvageChecker
             Require(hasEverything || result.Losses.Count > 0 || !result.Copy.IsComplete, fault, "an incomplete copy is called complete");
             if (hasEverything)
                 continue;
+            bool isMarked = view.GetBlob(BlobNames.ForRecord(KeyRange.ToUtf8(SalvagedCopyFinisher.SalvagedRecordName))) is not null;
+            Require(isMarked || !result.Copy.IsComplete, fault, "a copy that lacks later writes, and so perhaps users, is not marked");
             ComparableStoreContents past = survivor.ComputeExpectedState(new LogIndex(actual.Index))!;
             Require(
                 result.Copy.IsComplete ? actual.HasSameDataAs(past) : !actual.Keys.Except(past.Keys).Any(), fault,

@@ -16,12 +16,15 @@ internal static class Chart
     /// <summary>The path of a file of samples/Deployment.</summary>
     public static string PathOf(string file) => Path.Combine(AppContext.BaseDirectory, "Deployment", file);
 
-    /// <summary>Its manifests.</summary>
+    /// <summary>Runs <c>helm template</c>.</summary>
     /// <param name="values">What <c>--set</c> takes.</param>
+    public static Task<(int ExitCode, string Output)> TryRenderAsync(string values) => Programs.RunAsync(
+        new ProcessStartInfo(ControlPlane.Find("helm")), ["template", "shop", PathOf("chart"), "--namespace=prod", $"--set={values}"]);
+
+    /// <summary>Its manifests, with open ports unless the values turn TLS on.</summary>
     public static async Task<string> RenderAsync(string values)
     {
-        (int exitCode, string output) = await Programs.RunAsync(
-            new ProcessStartInfo(ControlPlane.Find("helm")), ["template", "shop", PathOf("chart"), "--namespace=prod", $"--set={values}"]);
+        (int exitCode, string output) = await TryRenderAsync($"allowAnonymousClients=true,allowUnauthenticatedMembers=true,{values}");
         Assert.True(exitCode == 0, output);
         return output;
     }

@@ -26,6 +26,21 @@ public sealed class ChartTests
             await cluster.KubectlAsync("apply -n prod --dry-run=server --validate=strict --warnings-as-errors -f -", manifest);
     }
 
+    [Theory, External]
+    [InlineData("replicas=3", "allowAnonymousClients")]
+    [InlineData("tls.peerSecret=peers,allowAnonymousClients=no", "allowAnonymousClients")]
+    [InlineData("tls.clientSecret=clients", "allowUnauthenticatedMembers")]
+    [InlineData("allowAnonymousClients=true,tls.peerSecret=", "allowUnauthenticatedMembers")]
+    [InlineData("allowAnonymousClients=true,tls.peerSecret=peers", null)]
+    [InlineData(Chart.Tls, null)]
+    public async Task Each_port_needs_certificates_or_the_value_that_names_the_risk(string values, string? missingValue)
+    {
+        (int exitCode, string output) = await Chart.TryRenderAsync(values);
+
+        Assert.Equal(missingValue is null ? 0 : 1, exitCode);
+        Assert.Contains(missingValue ?? "StatefulSet", output, StringComparison.Ordinal);
+    }
+
     [Fact, External]
     public async Task Backups_go_to_a_mounted_claim_and_other_volumes_can_be_added()
     {

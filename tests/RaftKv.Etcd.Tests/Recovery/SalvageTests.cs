@@ -1,5 +1,10 @@
+using System.Net;
 using System.Text;
+using Microsoft.Extensions.DependencyInjection;
+using RaftKv.Etcd.Tests.Security;
 using RaftKv.Etcd.Tests.Support;
+using RaftKv.Etcd.Users;
+using RaftKv.Hosting;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Tests.Support;
@@ -84,6 +89,38 @@ public sealed class SalvageTests : IDisposable
 
         Assert.Equal(1, report.Revision);
         Assert.Contains("does not continue the checkpoint", report.Losses, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(true, "auth/disable")]
+    [InlineData(true, "auth/enable")]
+    [InlineData(false, "auth/disable")]
+    public async Task A_copy_that_may_lack_users_denies_anonymous_clients_beyond_loopback_until_an_operator_decides(bool losesLog, string decision)
+    {
+        const string Put = """{"key":"YQ=="}""", Root = """{"name":"root","password":"p"}""";
+        _member = await StoppedMember.CreateAsync(DirectoryKind.KilledStore);
+        if (losesLog)
+            ChangeStore(static batch => batch.Commit(new StorePosition(99, 2)));
+        await SalvageReport.RunAsync(_member.Data, _member.Output);
+        string restored = Path.Combine(_member.Output, "restored");
+        await Tool.SucceedAsync(
+            "snapshot", "restore", Path.Combine(_member.Output, MvccStore.FileName), $"--data-dir={restored}", "--embedded", "--cluster-id=new");
+        await using EmbeddedApi api = await EmbeddedApi.StartAsync(
+            static options => options.AllowsAnonymousClients = true,
+            builder => builder.Services.PostConfigure<RaftKvOptions>(
+                options => (options.InMemory, options.DataDirectory, options.ClusterId) = (false, restored, "new")));
+
+        Assert.Contains(losesLog ? "salvage" : "revision", (await HttpCall.PostAsync(api.PublicPort, "kv/put", Put)).Body, StringComparison.Ordinal);
+        Assert.Equal(losesLog, (await HttpCall.PostAsync(api.PublicPort, decision, "{}")).Status == HttpStatusCode.Forbidden);
+        await api.Services.GetRequiredService<UnprotectedApiWarningService>().ExecuteTask!;
+        Assert.Single(api.Log.LinesOf(losesLog ? 720 : 109));
+
+        await HttpCall.PostAsync(api.LoopbackPort, "auth/user/add", Root);
+        await HttpCall.PostAsync(api.LoopbackPort, "auth/user/grant", """{"user":"root","role":"root"}""");
+        Assert.Equal(HttpStatusCode.OK, (await HttpCall.PostAsync(api.LoopbackPort, decision, "{}")).Status);
+
+        Assert.Equal(decision == "auth/disable", (await HttpCall.PostAsync(api.PublicPort, "kv/put", Put)).Status == HttpStatusCode.OK);
+        Assert.Null(await api.Store.Records.GetAsync("raftkv/salvaged"));
     }
 
     [Fact]

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.WebSockets;
-using System.Security.Claims;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json.Nodes;
@@ -8,9 +7,7 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
-using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Client;
 using RaftKv.Etcd.Tests.Support;
@@ -23,8 +20,11 @@ namespace RaftKv.Etcd.Tests.Security;
 public sealed class PublicAddressTests
 {
     private const string Put = """{"key":"YQ=="}""";
+    private const string PublicPut = """{"key":"Yg=="}""";
     private const string Root = """{"name":"root","password":"p"}""";
     private const string Remedy = "AllowsAnonymousClients";
+
+    private static readonly (string Name, string Value) Customer = ("Customers", "carl"), Staff = ("Staff", "sue");
 
     [Fact]
     public async Task A_public_address_denies_anonymous_calls_but_serves_probes_and_metrics()
@@ -116,21 +116,60 @@ public sealed class PublicAddressTests
         });
 
         Assert.Contains(requiresCertificate ? "revision" : Remedy, response, StringComparison.Ordinal);
+        // The loopback address needs no certificate, because the first users are created through it.
+        Assert.Equal(HttpStatusCode.OK, (await HttpCall.PostAsync(api.LoopbackPort, "kv/put", PublicPut)).Status);
+        Assert.Equal(requiresCertificate, await IsOpenAccessLoggedAsync(api));
     }
 
     [Fact]
-    public async Task A_user_whom_the_fallback_policy_admits_is_not_anonymous()
+    public async Task A_user_whom_only_the_fallback_policy_admits_is_anonymous_beyond_loopback()
     {
-        AuthorizationPolicy signsIn = new AuthorizationPolicyBuilder().RequireAssertion(static context =>
-        {
-            ((HttpContext)context.Resource!).User = new ClaimsPrincipal(new ClaimsIdentity("test"));
-            return true;
-        }).Build();
-        await using EmbeddedApi api = await EmbeddedApi.StartAsync(
-            build: builder => builder.Services.AddSingleton(new ConfidentialPrefix("a")).AddAuthorizationBuilder().SetFallbackPolicy(signsIn));
+        await using EmbeddedApi api = await EmbeddedApi.StartAsync(build: AddCustomersAndStaff);
 
-        Assert.Equal(HttpStatusCode.OK, (await HttpCall.PostAsync(api.PublicPort, "kv/put", Put)).Status);
-        Assert.Contains("revision", await PutOverWebSocketAsync($"ws://127.0.0.1:{api.PublicPort}"), StringComparison.Ordinal);
+        Assert.Contains(Remedy, (await HttpCall.PostAsync(api.PublicPort, "kv/put", PublicPut, Customer)).Body, StringComparison.Ordinal);
+        Assert.Equal(HttpStatusCode.Forbidden, (await HttpCall.PostAsync(api.PublicPort, "kv/range", Put, Customer)).Status);
+        Assert.Contains(Remedy, await PutOverWebSocketAsync(api, Customer), StringComparison.Ordinal);
+        Assert.Equal(HttpStatusCode.OK, (await HttpCall.PostAsync(api.LoopbackPort, "kv/put", Put, Customer)).Status);
+        Assert.Equal(HttpStatusCode.Unauthorized, (await HttpCall.PostAsync(api.LoopbackPort, "kv/put", PublicPut)).Status);
+    }
+
+    [Fact]
+    public async Task An_address_that_is_open_to_anonymous_clients_shows_a_customer_no_confidential_key()
+    {
+        await using EmbeddedApi api = await EmbeddedApi.StartAsync(static options => options.AllowsAnonymousClients = true, AddCustomersAndStaff);
+
+        Assert.Equal(HttpStatusCode.OK, (await HttpCall.PostAsync(api.PublicPort, "kv/put", PublicPut, Customer)).Status);
+        Assert.Equal(HttpStatusCode.Forbidden, (await HttpCall.PostAsync(api.PublicPort, "kv/range", Put, Customer)).Status);
+        Assert.True(await IsOpenAccessLoggedAsync(api));
+    }
+
+    [Fact]
+    public async Task Only_the_users_of_the_named_policy_have_access_beyond_loopback()
+    {
+        await using EmbeddedApi api = await EmbeddedApi.StartAsync(static options => options.AccessPolicy = Staff.Name, AddCustomersAndStaff);
+
+        Assert.Equal(HttpStatusCode.OK, (await HttpCall.PostAsync(api.PublicPort, "kv/put", Put, Staff)).Status);
+        Assert.Contains("revision", await PutOverWebSocketAsync(api, Staff), StringComparison.Ordinal);
+        Assert.Equal(HttpStatusCode.Unauthorized, (await HttpCall.PostAsync(api.PublicPort, "kv/put", PublicPut)).Status);
+        // The calls share one connection, which must not keep the first user's access.
+        using GrpcChannel channel = GrpcChannel.ForAddress($"http://127.0.0.1:{api.PublicPort}");
+        (KV.KVClient client, RangeRequest range) = (new(channel), new() { Key = ByteString.CopyFromUtf8("a") });
+        Assert.Single((await client.RangeAsync(range, new Metadata { { Staff.Name, Staff.Value } })).Kvs);
+        RpcException denial =
+            await Assert.ThrowsAsync<RpcException>(async () => await client.RangeAsync(range, new Metadata { { Customer.Name, Customer.Value } }));
+        Assert.Equal(StatusCode.PermissionDenied, denial.StatusCode);
+    }
+
+    [Theory]
+    [InlineData("", true)]
+    [InlineData("Stuff", true)]
+    [InlineData("Staff", false)]
+    public async Task An_access_policy_that_does_not_exist_fails_the_start(string name, bool hasAuthorization)
+    {
+        InvalidOperationException refusal = await Assert.ThrowsAsync<InvalidOperationException>(
+            () => EmbeddedApi.StartAsync(options => options.AccessPolicy = name, hasAuthorization ? AddCustomersAndStaff : null));
+
+        Assert.Contains($"AccessPolicy is '{name}'", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -148,6 +187,21 @@ public sealed class PublicAddressTests
     [Fact]
     public void No_public_method_serves_the_API_on_the_server_of_the_application() =>
         Assert.DoesNotContain(typeof(EtcdApiExtensions).GetMethods(), static method => method.Name is "ListenEtcd" or "MapEtcdApi");
+
+    // Every endpoint of the application needs a customer who is signed in. The key "a" is confidential.
+    private static void AddCustomersAndStaff(WebApplicationBuilder builder) => builder.Services.AddSingleton(new ConfidentialPrefix("a"))
+        .AddAuthenticationCore(static options =>
+        {
+            options.DefaultScheme = Customer.Name;
+            options.AddScheme<HeaderScheme>(Customer.Name, null);
+            options.AddScheme<HeaderScheme>(Staff.Name, null);
+        })
+        .AddAuthorizationBuilder()
+        .AddFallbackPolicy("Everyone", static policy => policy.RequireAuthenticatedUser())
+        .AddPolicy(Staff.Name, static policy => policy.AddAuthenticationSchemes(Staff.Name).RequireAuthenticatedUser());
+
+    private static Task<string> PutOverWebSocketAsync(EmbeddedApi api, (string Name, string Value) user) =>
+        PutOverWebSocketAsync($"ws://127.0.0.1:{api.PublicPort}", options => options.SetRequestHeader(user.Name, user.Value));
 
     private static async Task<bool> IsOpenAccessLoggedAsync(EmbeddedApi api)
     {

@@ -1,7 +1,9 @@
 using System.Net;
 using System.Net.ServerSentEvents;
+using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Client;
 using RaftKv.Etcd;
 
@@ -36,6 +38,43 @@ public sealed class FeedStreamTests
 
         Assert.Equal(("reset", ""), (reset.EventType, reset.Data));
         Assert.Equal(["progress ", """put {"name":"k/shown"}"""], seen.Distinct());
+    }
+
+    [Theory]
+    [InlineData("/?prefix=", "a other/1 z")]
+    [InlineData("/?prefix=&ownData=true", "a other/1 z")]
+    [InlineData("/?prefix=&key=second", "a cache/1 settings/Db/Password settings/Title z")]
+    [InlineData("/?prefix=c", "")]
+    [InlineData("/?prefix=cache/", "cache/1")]
+    [InlineData("/?prefix=settings/", "settings/Title")]
+    [InlineData("/?prefix=settings/Db/P", "settings/Db/Password")]
+    public async Task A_stream_omits_confidential_keys_unless_its_range_lies_within_their_prefix(string path, string expectedKeys)
+    {
+        await using WebReplica replica = await WebReplica.StartAsync(
+            static builder =>
+            {
+                builder.AddRaftKv(InMemory).AddDistributedCache().AddLiveConfiguration(builder.Configuration);
+                builder.AddRaftKv("second", InMemory);
+                builder.Services.AddSingleton(new ConfidentialPrefix("settings/Db/")).AddSingleton(new ConfidentialPrefix("other/", "second"));
+            },
+            static app => app.MapGet("/", static (HttpContext http, string prefix, string? key, bool? ownData) =>
+            {
+                IKeyValueStore store = http.RequestServices.GetRequiredKeyedService<IKeyValueStore>(key);
+                return TypedResults.ServerSentEvents(ownData is null
+                    ? store.StreamFeedAsync(KeyRange.Prefix(prefix), http)
+                    : store.StreamFeedAsync(KeyRange.Prefix(prefix), http, static next => $$"""{"key":"{{next.KeyText}}"}"""));
+            }));
+        IKeyValueStore store = replica.App.Services.GetRequiredKeyedService<IKeyValueStore>(path.EndsWith("second", StringComparison.Ordinal)
+            ? "second"
+            : null);
+        foreach (string key in (string[])["a", "cache/1", "data-protection/1", "other/1", "settings/Db/Password", "settings/Title", "z"])
+            await store.PutAsync(key, "1");
+
+        List<SseItem<string>> snapshot = await replica.ListenAsync(path).TakeWhile(static item => item.EventType != "progress").ToListAsync();
+
+        Assert.Equal(expectedKeys, string.Join(' ', snapshot.Skip(1).Select(static item => JsonNode.Parse(item.Data)!["key"])));
+
+        static void InMemory(RaftKvOptions options) => (options.InMemory, options.RequestTimeout) = (true, Until.WaitLimit);
     }
 
     private static void MapFeed(WebApplication app) => app.MapGet("/", static (IKeyValueStore store, HttpContext http) =>

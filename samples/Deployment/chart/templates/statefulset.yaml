@@ -4,6 +4,13 @@
 {{- if lt (int .Values.replicas) 1 }}
 {{- fail "replicas must be 1 or more" }}
 {{- end }}
+{{- /* Not every network plugin enforces the network policy, and nothing reports that. */}}
+{{- if not (or .Values.tls.clientSecret (eq (toString .Values.allowAnonymousClients) "true")) }}
+{{- fail "Any pod could read and change all keys. Set tls.clientSecret, or accept that with allowAnonymousClients=true" }}
+{{- end }}
+{{- if not (or .Values.tls.peerSecret (eq (toString .Values.allowUnauthenticatedMembers) "true")) }}
+{{- fail "Any pod could act as a member, and read and change all keys. Set tls.peerSecret, or accept that with allowUnauthenticatedMembers=true" }}
+{{- end }}
 {{- $name := include "raftkv.name" . }}
 {{- $client := include "raftkv.clientScheme" . }}
 {{- $peer := include "raftkv.peerScheme" . }}

@@ -35,6 +35,12 @@ internal sealed class FlagValues
 
     public string[] GetList(string name) => GetText(name).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 
+    /// <summary>Reads a list that allows everything if it is empty.</summary>
+    /// <exception cref="SettingsException">It has only blank names, as unset variables leave them in <c>--flag=$FIRST,$SECOND</c>.</exception>
+    public string[] GetAllowList(string name) => GetList(name) is var names && (names.Length > 0 || GetText(name).Length == 0)
+        ? names
+        : throw new SettingsException($"--{name} has only blank names, which would allow every name; list the names, or remove the flag");
+
     public string[] GetUrls(string name) => EtcdUrlParser.SplitIntoSortedUrls(GetText(name));
 
     /// <summary>Sets a flag.</summary>

@@ -91,12 +91,9 @@ internal sealed class TlsSettings
 
     private void ValidateFlags(string flagPrefix, params string[] flagsNeedingCa)
     {
-        // Unset variables leave such a list, as in --peer-cert-allowed-cn=$FIRST,$SECOND.
-        if (flagsNeedingCa.FirstOrDefault(name => IsEnabled(name) && _flags.GetList(name) is [] && name.Contains("allowed", StringComparison.Ordinal))
-            is { } blankList)
-        {
-            throw new SettingsException($"--{blankList} has only blank names, which would allow every name; list the names, or remove the flag");
-        }
+        // A blank list is a mistake even while no port has TLS.
+        foreach (string name in flagsNeedingCa.Where(static name => name.Contains("allowed", StringComparison.Ordinal)))
+            _flags.GetAllowList(name);
         if (SecureListenUrls(flagPrefix) is not [var firstUrl, ..])
             return;
         if (CertificateFiles(flagPrefix) is null && !_flags.GetBool($"{flagPrefix}auto-tls"))

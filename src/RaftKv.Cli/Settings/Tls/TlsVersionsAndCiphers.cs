@@ -20,7 +20,7 @@ internal sealed record TlsVersionsAndCiphers(SslProtocols Protocols, CipherSuite
             throw new SettingsException($"min version ({minText}) is greater than max version ({maxText})");
         // On a platform without TLS 1.3, requesting it fails every connection. SslProtocols.None lets the system choose.
         SslProtocols protocols = min == max || OperatingSystem.IsLinux() ? min | max : SslProtocols.None;
-        TlsCipherSuite[] suites = [.. flags.GetList("cipher-suites").Select(ParseCipherSuite)];
+        TlsCipherSuite[] suites = [.. flags.GetAllowList("cipher-suites").Select(ParseCipherSuite)];
         if (suites.Length == 0)
             return new TlsVersionsAndCiphers(protocols, null);
         if (min == SslProtocols.Tls13)

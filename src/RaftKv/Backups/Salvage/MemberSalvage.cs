@@ -44,9 +44,9 @@ internal sealed class MemberSalvage(IStorageDirectory root, GroupId group)
             copy = StoreSalvage.CopyUnpublished(files, target, Progress);
         }
 
-        List<string> losses = SalvagedCopyFinisher.FinishAndPublish(target, copy);
         if (source.IsSetAside && replay is null)
             reasons.Add($"No log continues {source.FilePath}, so it is possibly stale.");
+        List<string> losses = SalvagedCopyFinisher.FinishAndPublish(target, copy, mayLackWrites: reasons.Count > 0);
         if (reasons.Count > 0)
         {
             losses.Add($"{string.Join(' ', reasons)} The copy lacks any writes after revision {copy.Revision}, so any key may be missing or stale. "

@@ -7,6 +7,9 @@ namespace RaftKv.Backups;
 /// <summary>Says what lost blobs mean for a key-value store, and gives the keys of lost leases new ones.</summary>
 internal static class SalvagedCopyFinisher
 {
+    /// <summary>Marks a store whose users may be lost. The etcd API then does not take disabled authentication for a decision.</summary>
+    public const string SalvagedRecordName = "raftkv/salvaged";
+
     private const string LostBlobs = "Users, roles, leases and sessions share a damaged part of the store, so some or all of them are lost, and "
         + "authentication may be off. Before clients can reach the new cluster, check its users and roles, create the missing ones, and enable "
         + "authentication again. Restart the clients. Locks whose leases are lost expire about 10 s after the start.";
@@ -15,8 +18,11 @@ internal static class SalvagedCopyFinisher
         + "restored. Restore that backup again, into new directories.";
 
     /// <summary>Completes the result of <see cref="StoreSalvage.CopyUnpublished"/>, and gives the file its final name.</summary>
+    /// <param name="target">The folder of the copy.</param>
+    /// <param name="report">What was copied.</param>
+    /// <param name="mayLackWrites">Whether the source had later writes that could not be replayed.</param>
     /// <returns>The losses in plain words.</returns>
-    public static List<string> FinishAndPublish(IStorageDirectory target, StoreSalvageReport report)
+    public static List<string> FinishAndPublish(IStorageDirectory target, StoreSalvageReport report, bool mayLackWrites = false)
     {
         List<string> losses = [];
         using (MvccStore copy = MvccStore.OpenExisting(target, StoreSalvage.TemporaryName, new MvccOptions { CacheBytes = 16 << 20 }))
@@ -24,7 +30,11 @@ internal static class SalvagedCopyFinisher
             if (BackupLoadProgress.IsStoredIn(copy))
                 losses.Add(PartialRestore);
             // A lost block of a compressed backup has no page, and may reach into the blobs.
-            if (report.Losses.Any(static loss => loss is { Part: StoreSalvagePart.Blobs } or { Part: not StoreSalvagePart.Checkpoint, Page: 0 }))
+            bool hasLostBlobs = report.Losses.Any(
+                static loss => loss is { Part: StoreSalvagePart.Blobs } or { Part: not StoreSalvagePart.Checkpoint, Page: 0 });
+            if (hasLostBlobs || mayLackWrites)
+                MarkAsSalvaged(copy);
+            if (hasLostBlobs)
             {
                 losses.Add(LostBlobs);
                 if (ReplaceLostLeases(copy) is { } warning)
@@ -33,6 +43,16 @@ internal static class SalvagedCopyFinisher
         }
         StoreSalvage.Publish(target);
         return losses;
+    }
+
+    private static void MarkAsSalvaged(MvccStore copy)
+    {
+        using (MvccWriteTransaction batch = copy.BeginWrite())
+        {
+            LeaseAndRecordBackupCodec.PutRecord(batch, KeyRange.ToUtf8(SalvagedRecordName), []);
+            batch.Commit(copy.Applied);
+        }
+        copy.Checkpoint();
     }
 
     // A key whose lease does not exist would never expire, and nobody could revoke it.
