@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using RaftKv.Etcd.Errors;
 using RaftKv.Leases;
 using RaftKv.Transactions;
 using RaftKv.Watch;
@@ -35,10 +36,35 @@ internal sealed class LockContenderQueue(KeyValueStore store)
         return new LockContender(lockName, key, leaseId, existingPair?.CreateRevision ?? result.Revision, result.Revision, existingPair);
     }
 
-    /// <summary>
-    /// Waits until no older contender remains. It watches only the preceding contender's key, so that a release wakes only one contender.
-    /// </summary>
-    public async Task WaitUntilFirstAsync(LockContender contender, CancellationToken cancellationToken)
+    /// <summary>Waits until a contender is the holder. Returns a revision that has all that the previous holder wrote.</summary>
+    /// <param name="contender">The contender.</param>
+    /// <param name="authorize">Throws if the caller has lost its permission during the wait.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    public async Task<long> AcquireAsync(LockContender contender, Func<ValueTask> authorize, CancellationToken cancellationToken)
+    {
+        KeyRange key = KeyRange.Single(contender.Key);
+        try
+        {
+            await WaitUntilFirstAsync(contender, cancellationToken).ConfigureAwait(false);
+            await authorize().ConfigureAwait(false);
+        }
+        catch (Exception)
+        {
+            // Delete the key, so that a contender that gave up or lost its permission does not become the holder later.
+            Transaction deletion = Transaction.When(Compare.CreateRevision(key).Equal(contender.CreateRevision)).Then(Operation.Delete(key));
+            await store.TransactAsync(deletion, CancellationToken.None).ConfigureAwait(false);
+            throw;
+        }
+
+        // The later contenders do not wait for a key that has expired, was created again, or has lost its lease.
+        RangeResult result = await store.RangeAsync(key, null, cancellationToken).ConfigureAwait(false);
+        return result.Items is [var pair] && pair.CreateRevision == contender.CreateRevision && LockKeyMatcher.Matches(pair)
+            ? result.Revision
+            : throw EtcdErrorStatus.SessionExpired.ToException();
+    }
+
+    // Watches only the preceding contender's key, so that a release wakes only one contender. A put can detach that key from its lease.
+    private async Task WaitUntilFirstAsync(LockContender contender, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -46,7 +72,7 @@ internal sealed class LockContenderQueue(KeyValueStore store)
                 contender.LockName, contender.CreateRevision, cancellationToken).ConfigureAwait(false);
             if (predecessor is null)
                 return;
-            WatchOptions watchOptions = new() { FromRevision = revision + 1, ExcludePuts = true };
+            WatchOptions watchOptions = new() { FromRevision = revision + 1 };
             KeyRange predecessorKey = KeyRange.Single(predecessor.Key);
             await foreach (WatchBatch _ in store.WatchAsync(predecessorKey, watchOptions, cancellationToken).ConfigureAwait(false))
                 break;

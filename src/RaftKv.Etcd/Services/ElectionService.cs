@@ -34,17 +34,7 @@ internal sealed class ElectionService(
         };
         if (contender.ExistingPair is { } existingKey && !existingKey.Value.Span.SequenceEqual(request.Value.Span))
             await ProclaimAsync(leaderKey, request.Value.Memory, context.CancellationToken).ConfigureAwait(false);
-        try
-        {
-            await contenders.WaitUntilFirstAsync(contender, context.CancellationToken).ConfigureAwait(false);
-            await caller.AuthorizeAsync(context, request).ConfigureAwait(false);
-        }
-        catch (Exception)
-        {
-            // Delete the key, so that a candidate that gave up or lost its permission is not elected later.
-            await store.DeleteAsync(KeyRange.Single(contender.Key)).ConfigureAwait(false);
-            throw;
-        }
+        await contenders.AcquireAsync(contender, () => caller.AuthorizeAsync(context, request), context.CancellationToken).ConfigureAwait(false);
         return new CampaignResponse { Header = headers.ForRevision(contender.RevisionAfterEnqueue), Leader = leaderKey };
     });
 

@@ -16,23 +16,9 @@ internal sealed class LockService(KeyValueStore store, LockContenderQueue conten
         RequestAuthorizer caller = authorizer.BindToStreamUser(context);
         LockContender contender = await contenderQueue.EnqueueAsync(request.Name.Memory, request.Lease, default, context.CancellationToken)
             .ConfigureAwait(false);
-        try
-        {
-            await contenderQueue.WaitUntilFirstAsync(contender, context.CancellationToken).ConfigureAwait(false);
-            await caller.AuthorizeAsync(context, request).ConfigureAwait(false);
-        }
-        catch (Exception)
-        {
-            // Delete the key, so that a waiter that gave up or lost its permission does not get the lock later.
-            await store.DeleteAsync(KeyRange.Single(contender.Key)).ConfigureAwait(false);
-            throw;
-        }
-
-        // As in etcd, a read at the header's revision shows all that the previous holder wrote.
-        RangeResult lockKeyResult = await store.RangeAsync(KeyRange.Single(contender.Key), null, context.CancellationToken).ConfigureAwait(false);
-        if (lockKeyResult.Items.Count == 0)
-            throw EtcdErrorStatus.SessionExpired.ToException();
-        return new LockResponse { Header = headers.ForRevision(lockKeyResult.Revision), Key = EtcdMessageConverter.ToByteString(contender.Key) };
+        long revision = await contenderQueue.AcquireAsync(contender, () => caller.AuthorizeAsync(context, request), context.CancellationToken)
+            .ConfigureAwait(false);
+        return new LockResponse { Header = headers.ForRevision(revision), Key = EtcdMessageConverter.ToByteString(contender.Key) };
     });
 
     public override Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(async () =>
