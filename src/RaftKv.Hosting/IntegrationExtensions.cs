@@ -129,8 +129,7 @@ public static class IntegrationExtensions
         RaftKvBuilder storeBuilder = new(protection.Services, key);
         protection.Services.AddSingleton(new ConfidentialPrefix(prefix, key));
         protection.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>((options, provider) =>
-            options.XmlRepository = new DataProtectionKeyRepository(
-                storeBuilder.GetStoreOrClient(provider), prefix, TimeProvider.System, NeedsThreadPool(storeBuilder, provider)));
+            options.XmlRepository = new DataProtectionKeyRepository(storeBuilder.GetStoreOrClient(provider), prefix, TimeProvider.System));
         protection.Services.TryAddSingleton<KeyRingLoader>();
         protection.Services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IStartupFilter, KeyRingLoader>(static provider => provider.GetRequiredService<KeyRingLoader>()));

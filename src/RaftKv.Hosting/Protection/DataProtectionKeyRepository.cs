@@ -9,7 +9,7 @@ namespace RaftKv.Hosting.Protection;
 /// A replica that finds no usable key creates one, reads the keys again, and caches them for a day. If two replicas did that at once, the first would
 /// miss the second one's key. The write is therefore conditional: only one replica stores its key, and the other finds that key when it reads again.
 /// </remarks>
-internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string prefix, TimeProvider time, bool needsThreadPool) : IXmlRepository
+internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string prefix, TimeProvider time) : IXmlRepository
 {
     // Data protection uses a key this long before its activation date.
     private static readonly TimeSpan ClockSkew = TimeSpan.FromMinutes(5);
@@ -17,7 +17,7 @@ internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string p
     // A key that is stored more than this long after the last read is assumed to be created explicitly by the application, and is always stored.
     private static readonly TimeSpan AutomaticKeyCreationWindow = TimeSpan.FromMinutes(1);
 
-    private readonly KeyRingReader _reader = new(store, prefix, time, needsThreadPool);
+    private readonly KeyRingReader _reader = new(store, prefix, time);
     private RevisionAndTimestamp? _lastReadWithoutActiveKey;
 
     public KeyRingReader Reader => _reader;

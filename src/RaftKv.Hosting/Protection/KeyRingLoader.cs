@@ -55,10 +55,13 @@ internal sealed class KeyRingLoader(IServiceProvider services) : IStartupFilter
     {
         if (!_completion.Task.IsCompleted && !_probes.IsProbe(context.Request))
         {
-            await WaitAsync(_firstAttempt.Task, FirstAttemptWaitMax).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             // During an outage, requests that are unlikely to need a key stay fast.
             if (_hasSessions || context.Request.Headers is { Cookie.Count: > 0 } or { Authorization.Count: > 0 })
-                await WaitAsync(_completion.Task, OutageWaitMax).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            {
+                TimeSpan timeout = reader.RequestTimeout < OutageWaitMax ? reader.RequestTimeout : OutageWaitMax;
+                await WaitAsync(_completion.Task, timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+            await WaitAsync(_firstAttempt.Task, FirstAttemptWaitMax).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (context.RequestAborted.IsCancellationRequested)
                 return;
         }

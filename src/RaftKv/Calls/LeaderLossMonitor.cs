@@ -21,6 +21,8 @@ internal sealed class LeaderLossMonitor(CallTimeout timeout, Func<KeyRange, Rang
     private readonly LinkedList<Requirement> _requirements = [];
     private bool _isProbing;
 
+    public TimeSpan RequestTimeout => timeout.Duration;
+
     /// <summary>Yields the items of a sequence, and fails with <see cref="RaftKvError.NoLeader"/> if the leader is lost.</summary>
     /// <param name="items">The sequence.</param>
     /// <param name="keys">Keys that the caller has permission to read.</param>

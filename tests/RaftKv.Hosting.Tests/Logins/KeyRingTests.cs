@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using RaftKv.Hosting.Protection;
 
 namespace RaftKv.Hosting.Tests.Logins;
 
@@ -54,6 +55,44 @@ public sealed class KeyRingTests
 
         Assert.Equal("false", await WithUnknownKey(shop).GetStringAsync(shop.Url(0, "/")));
         Assert.Equal("true", await user.GetStringAsync(shop.Url(0, "/")));
+    }
+
+    [Fact]
+    public async Task Without_a_quorum_cookies_with_unknown_keys_wait_for_no_timeout_and_delay_no_valid_one()
+    {
+        await using Shop shop = new(Link.OwnPort, 2)
+        {
+            Map = static app => app.MapGet("/", (HttpContext http) => http.User.Identity!.IsAuthenticated),
+        };
+        await shop.StartAsync(0);
+        await shop.StartAsync(1);
+        HttpClient user = await shop.LogInAsync(0);
+        await shop.StopAsync(1);
+
+        HttpClient[] browsers = [.. Enumerable.Range(0, 40).Select(_ => WithUnknownKey(shop)), user];
+        string[] responses = await Task.WhenAll(browsers.Select(browser => browser.GetStringAsync(shop.Url(0, "/"))));
+
+        Assert.Equal([.. Enumerable.Repeat("false", 40), "true"], responses);
+    }
+
+    [Fact]
+    public async Task After_a_failed_read_a_request_without_previous_keys_does_not_wait_for_the_store()
+    {
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        Interposed outage = new(store) { Before = Interposed.NoLeader };
+        KeyRingReader reader = new(outage, "keys/", TimeProvider.System);
+        reader.EndPreloading();
+        reader.EnterWebRequest();
+        Assert.Throws<RaftKvException>(() => reader.ReadOrGetRecent(static _ => true));
+        TaskCompletionSource available = new();
+        outage.Before = _ => available.Task;
+
+        for (int request = 0; request < 40; request++)
+            Assert.Equal(RaftKvError.NoLeader, Assert.Throws<RaftKvException>(() => reader.ReadOrGetRecent(static _ => true)).Error);
+
+        Assert.Equal(2, outage.Calls.Count);
+        available.SetResult();
+        await Until.True(() => Record.Exception(() => reader.ReadOrGetRecent(static _ => true)) is null, "the keys are read");
     }
 
     [Fact]
