@@ -7,6 +7,7 @@ using RaftKv.Testing.Backups;
 using RaftKv.Testing.Recovery;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
+using RaftKv.Tests.Coordination;
 using RaftKv.Tests.Damage;
 using RaftKv.Tests.Objects.Upgrades;
 
@@ -73,6 +74,7 @@ public sealed class MutantTests
         : mutant.Name.StartsWith("FormerWitness", StringComparison.Ordinal) ? () => WitnessStory.Run(seed)
         : mutant.Name.StartsWith("LogMove", StringComparison.Ordinal) ? () => LogMoveStory.Run(seed)
         : mutant.Name.StartsWith("BrokenHold", StringComparison.Ordinal) ? () => BrokenHoldStory.Run(seed)
+        : mutant.Name.StartsWith("BulkRelease", StringComparison.Ordinal) ? () => BulkReleaseStory.Run(seed)
         : mutant.Name.StartsWith("Origin", StringComparison.Ordinal) ? () => MistakenRestoreStory.Run(seed)
         : mutant.Name.StartsWith("MachineBackup", StringComparison.Ordinal) ? () => MachineBackupWorkload.Simulation.Run(seed).Failure
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? () => OutcomeStory.Run(seed)

@@ -14,6 +14,8 @@ public sealed class TestProjectTests
         ("RaftKv.Mutants.Tests", "RaftKv.Raft.Tests/", MutatedCopy),
         ("RaftKv.Mutants.Tests", "RaftKv.Etcd.Tests/Simulation/", MutatedCopy),
         ("RaftKv.Mutants.Tests", "RaftKv.Tests/Damage/", MutatedCopy),
+        ("RaftKv.Mutants.Tests", "RaftKv.Tests/Coordination/BulkReleaseStory.cs", MutatedCopy),
+        ("RaftKv.Mutants.Tests", "Support/Stores/PassThrough.cs", MutatedCopy),
         ("RaftKv.Mutants.Tests", "RaftKv.Tests/Objects/Upgrades/", MutatedCopy),
         ("RaftKv.Mutants.Tests", "RaftKv.Tests/Admission/", MutatedCopy),
         ("RaftKv.Mutants.Tests", "RaftKv.Tests/Support/Rounds.cs", MutatedCopy),

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
+using RaftKv.Coordination;
 using static RaftKv.Load.Applications.PartitionReplicas;
 
 namespace RaftKv.Load.Applications;
@@ -17,6 +18,7 @@ internal sealed class PartitionMoves : IDisposable
     private readonly string _directory;
     private readonly Process[] _members;
     private readonly ConcurrentDictionary<string, Call> _callsByToken = [];
+    private readonly ConcurrentQueue<Counters> _counters = [];
     private volatile int _leader;
     private int _lastReplica;
 
@@ -61,6 +63,40 @@ internal sealed class PartitionMoves : IDisposable
             new Figure("from a leader's crash until all partitions run", leaderSeconds, "s"),
             Figure.Below($"1,024 partitions settle on {largeReplicaCount} replicas", settleSeconds, 5, "s"),
         ];
+    }
+
+    private async Task<IReadOnlyList<Figure>> MeasureJoinAsync()
+    {
+        const int count = Partitions.CountMax;
+        int leader = await FindLeaderAsync();
+        await _members[(leader + 1) % _members.Length].StandardInput.WriteLineAsync($"start-counted 1 {count}");
+        await BalanceAsync(count, [1]);
+        (Counters[] before, int callsBefore, long joinedAt) = (await CountAsync(), _callsByToken.Count, Stopwatch.GetTimestamp());
+        await _members[(leader + 2) % _members.Length].StandardInput.WriteLineAsync($"start-counted 2 {count}");
+        double settleSeconds = Stopwatch.GetElapsedTime(joinedAt, await BalanceAsync(count, [1, 2])).TotalSeconds;
+        await Task.Delay(ShortTimeToLive, TimeProvider.System);
+        Counters[] after = await CountAsync();
+        // Each of the two replicas renews four times in a time to live.
+        double usualRenewals = 2 * Math.Ceiling(4 * Stopwatch.GetElapsedTime(joinedAt) / ShortTimeToLive);
+        return
+        [
+            new Figure("a second replica has its share of 4,096 partitions", settleSeconds, "s"),
+            Figure.Below("renewals of both replicas", Growth(static one => one.Renewals), usualRenewals + 2, ""),
+            new Figure("allocated by all members", Growth(static one => one.AllocatedBytes) / 1e6, "MB"),
+            Figure.Below("methods started for 2,048 moves", _callsByToken.Count - callsBefore, (count / 2) + 1, ""),
+            Figure.Below("unrelated locks of 2 s that were lost", Growth(static one => one.LostLocks), 1, ""),
+            Figure.Below("elections", after.Max(static one => one.Term) - before.Max(static one => one.Term), 1, ""),
+        ];
+
+        long Growth(Func<Counters, long> counter) => after.Sum(counter) - before.Sum(counter);
+    }
+
+    private async Task<Counters[]> CountAsync()
+    {
+        _counters.Clear();
+        Array.ForEach(_members, static member => member.StandardInput.WriteLine("count"));
+        await UntilAsync(() => _counters.Count == _members.Length);
+        return [.. _counters];
     }
 
     // Kills a member, and starts it again when the others have its partitions.
@@ -124,6 +160,8 @@ internal sealed class PartitionMoves : IDisposable
     {
         if (words is ["leader", var member])
             _leader = Number(member);
+        else if (words is ["counted", var renewals, var allocated, var term, var lostLocks])
+            _counters.Enqueue(new Counters(Number(renewals), long.Parse(allocated, CultureInfo.InvariantCulture), Number(term), Number(lostLocks)));
         else if (words is ["started", var token, var replica, var index, var startedAt])
             _callsByToken[token] = new Call(Number(replica), Number(index), long.Parse(startedAt, CultureInfo.InvariantCulture), EndedAt: null);
         else if (words is ["ended", var endedToken, _, _, var endedAt])
@@ -131,6 +169,19 @@ internal sealed class PartitionMoves : IDisposable
     }
 
     private sealed record Call(int Replica, int Index, long StartedAt, long? EndedAt);
+
+    private sealed record Counters(long Renewals, long AllocatedBytes, long Term, long LostLocks);
+
+    private sealed class JoinMeasurement : IMeasurement
+    {
+        public string Name => "partition-join";
+
+        public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
+        {
+            using PartitionMoves moves = new(directory);
+            return await moves.MeasureJoinAsync();
+        }
+    }
 
     private sealed class Measurement : IMeasurement
     {

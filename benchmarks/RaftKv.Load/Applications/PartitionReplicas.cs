@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using RaftKv.Coordination;
+using RaftKv.Load.Databases;
 using RaftKv.Raft;
 
 namespace RaftKv.Load.Applications;
@@ -11,6 +12,9 @@ namespace RaftKv.Load.Applications;
 internal static class PartitionReplicas
 {
     private const string Command = "as-partition-replicas";
+
+    /// <summary>The time to live of the lock and of the counted replicas.</summary>
+    public static TimeSpan ShortTimeToLive { get; } = TimeSpan.FromSeconds(2);
 
     public static Process Start(int member, int[] ports, string directory) =>
         ChildProcess.Start(Command, $"{member}", string.Join(',', ports), directory);
@@ -31,12 +35,30 @@ internal static class PartitionReplicas
             Members = members,
         });
         Dictionary<string, CancellationTokenSource> replicas = [];
+        RenewalCounter renewals = new(store.Leases);
+        PassThroughStore counted = new(store) { Leases = renewals };
+        LockOptions options = new() { TimeToLive = ShortTimeToLive };
+        LockHandle? unrelatedLock = null;
         while (await Console.In.ReadLineAsync() is { } line)
         {
             if (line.Split(' ') is ["start", var replica, var name, var count])
             {
                 CancellationTokenSource stopping = replicas[replica] = new();
                 _ = store.Partitions.RunAsync(name, Number(count), (partition, lost) => RunAsync(replica, partition, lost), stopping: stopping.Token);
+            }
+            else if (line.Split(' ') is ["start-counted", var countedReplica, var countedCount])
+            {
+                _ = counted.Partitions.RunAsync("counted", Number(countedCount), EndSlowlyAsync, options);
+
+                // The methods end within a second, so that at least one renewal meets the releases.
+                Task EndSlowlyAsync(PartitionOwnership partition, CancellationToken lost) =>
+                    RunAsync(countedReplica, partition, lost, windDown: TimeSpan.FromSeconds(1) * (partition.Index % 512) / 512);
+            }
+            else if (line == "count")
+            {
+                unrelatedLock ??= await store.Locks.AcquireAsync($"lock/{member}", options);
+                int lostLocks = unrelatedLock.IsHeld ? 0 : 1;
+                Console.WriteLine($"counted {renewals.Count} {GC.GetTotalAllocatedBytes()} {store.Status.Term.Value} {lostLocks}");
             }
             else if (line.Split(' ') is ["stop", var stopped])
             {
@@ -52,10 +74,11 @@ internal static class PartitionReplicas
 
     public static int Number(string text) => int.Parse(text, CultureInfo.InvariantCulture);
 
-    private static async Task RunAsync(string replica, PartitionOwnership partition, CancellationToken lost)
+    private static async Task RunAsync(string replica, PartitionOwnership partition, CancellationToken lost, TimeSpan windDown = default)
     {
         Print("started");
         await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(windDown, TimeProvider.System, CancellationToken.None);
         Print("ended");
 
         void Print(string change) => Console.WriteLine($"{change} {partition.FencingToken} {replica} {partition.Index} {Stopwatch.GetTimestamp()}");

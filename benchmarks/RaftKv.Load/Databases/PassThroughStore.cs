@@ -7,7 +7,7 @@ namespace RaftKv.Load.Databases;
 /// <summary>A decorator that adds nothing, to measure what the library spends on calling an application's code.</summary>
 internal sealed class PassThroughStore(IKeyValueStore store) : IKeyValueStore
 {
-    public ILeases Leases => store.Leases;
+    public ILeases Leases { get; init; } = store.Leases;
 
     public ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default) =>

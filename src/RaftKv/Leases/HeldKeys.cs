@@ -18,7 +18,7 @@ internal readonly record struct HeldKeys(long FirstRevision, long LastRevision, 
             ? new HeldKeys(first, last, (int)count)
             : null;
 
-    public bool Includes(long? createRevision) => createRevision >= FirstRevision && createRevision <= LastRevision;
+    public bool Includes(long createRevision) => createRevision >= FirstRevision && createRevision <= LastRevision;
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{FirstRevision} {LastRevision} {Count}");
 }

@@ -47,6 +47,9 @@ internal sealed class LeaderLeaseEntry
 
     public long GrantLogIndex { get; }
 
+    /// <summary>The lease's keys at the last check, if they are many. The lease manager's lock does not guard this.</summary>
+    public LeaseKeyRevisions? KeyRevisions { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     public long TimeToLiveMillis { get; }
 
     /// <summary>The lease has lost no key after this revision.</summary>

@@ -190,6 +190,8 @@ internal sealed class LeaderLeaseTracker
         return false;
     }
 
+    public LeaderLeaseEntry? FindLease(long leaseId) => _table.Find(leaseId);
+
     public LeaderLeaseResponse CreateResponse(long leaseId) => _table.Find(leaseId) is { } entry
         ? new LeaderLeaseResponse(
             LeaseRequestOutcome.Alive, entry.TimeToLiveMillis,

@@ -359,32 +359,44 @@ internal sealed class LeaseManager
     private void Respond(List<LeaseCall> calls, Term? confirmedTerm)
     {
         LeaderLeaseResponse[] responses = new LeaderLeaseResponse[calls.Count];
+        LeaderLeaseEntry?[] leases = new LeaderLeaseEntry?[calls.Count];
         lock (_lock)
         {
             LeaderLeaseTracker? tracker = confirmedTerm is not null && confirmedTerm == _leadingTerm && confirmedTerm == GetTermIfLeader()
                 ? _tracker
                 : null;
             for (int i = 0; i < responses.Length && tracker is not null; i++)
+            {
                 responses[i] = tracker.CreateResponse(calls[i].LeaseId);
+                leases[i] = tracker.FindLease(calls[i].LeaseId);
+            }
         }
         for (int i = 0; i < responses.Length; i++)
-            calls[i].Complete(responses[i].Outcome == LeaseRequestOutcome.Alive ? CheckKey(calls[i], responses[i]) : responses[i]);
+            calls[i].Complete(responses[i].Outcome == LeaseRequestOutcome.Alive ? CheckKey(calls[i], leases[i]!, responses[i]) : responses[i]);
     }
 
     // The holder's member may lag for any time, so only the leader can tell. Its state has every write that was acknowledged before the request.
-    private LeaderLeaseResponse CheckKey(LeaseCall call, LeaderLeaseResponse response)
+    private LeaderLeaseResponse CheckKey(LeaseCall call, LeaderLeaseEntry lease, LeaderLeaseResponse response)
     {
         if (call.Keys.Count == 0)
             return response with { Outcome = LeaseRequestOutcome.AliveWithoutKeyCheck };
         try
         {
-            bool hasKey = response.KeyDetachedRevision <= call.Keys.FirstRevision || _reader.Read(view =>
-                view.KeysOfLease(call.LeaseId).Where(key => call.Keys.Includes(view.Get(key.Span)?.CreateRevision)).Skip(call.Keys.Count - 1).Any());
+            bool hasKey = response.KeyDetachedRevision <= call.Keys.FirstRevision || GetKeyRevisions().Contain(call.Keys);
             return response with { Outcome = hasKey ? LeaseRequestOutcome.Alive : LeaseRequestOutcome.KeyGone, KeyDetachedRevision = 0 };
         }
         catch (RaftKvException)
         {
             return default;     // This member cannot read its state, so the request is sent again.
+        }
+
+        LeaseKeyRevisions GetKeyRevisions()
+        {
+            if (lease.KeyRevisions is { } known && known.AreCurrentFor(call.Keys, response.KeyDetachedRevision))
+                return known;
+            LeaseKeyRevisions revisions = _reader.Read(view => new LeaseKeyRevisions(view, call.LeaseId));
+            lease.KeyRevisions = revisions.IsReusable ? revisions : null;
+            return revisions;
         }
     }
 

@@ -3,7 +3,7 @@ using RaftKv.Coordination;
 namespace RaftKv.Tests.Coordination;
 
 /// <summary>Replicas of one set of partitions in virtual time. It records every call of their method.</summary>
-internal sealed class PartitionFleet(SimulatedMember member)
+internal sealed class PartitionFleet(SimulatedMember member, string name = PartitionFleet.Name)
 {
     public const string Name = "poller";
     public const long Second = 1_000_000;
@@ -22,7 +22,7 @@ internal sealed class PartitionFleet(SimulatedMember member)
     public Replica Start(IKeyValueStore store, int count)
     {
         Replica replica = new();
-        replica.Completion = store.Partitions.RunAsync(Name, count, (partition, _) => RunAsync(replica, partition), stopping: replica.Stopping.Token);
+        replica.Completion = store.Partitions.RunAsync(name, count, (partition, _) => RunAsync(replica, partition), stopping: replica.Stopping.Token);
         return replica;
     }
 

@@ -58,7 +58,7 @@ public sealed class PartitionTests
             replicas.Add(fleet.Start(store, count));
             await member.SettleAsync();
             await fleet.BalanceAsync(count, replicas);
-            Assert.Equal(count / replicas.Count, fleet.Calls.Count - calls);
+            Assert.Equal(fleet.ShareOf(replicas[^1]), fleet.Calls.Count - calls);
         }
     });
 

@@ -11,6 +11,8 @@ internal sealed class PartitionKeys(string name)
 {
     private const int NumberLength = 4;
 
+    // Release 0.11 accepts any path before a registration's lease ID, and writes none.
+    private readonly string _hashedReplicas = $"{name}/partition-replicas/hashed/";
     private readonly string _owners = $"{name}/partition-owners/";
     private readonly string _replicas = $"{name}/partition-replicas/";
 
@@ -29,7 +31,7 @@ internal sealed class PartitionKeys(string name)
             ? (replicaName, new PartitionFailure(ReadNumber(count), reason))
             : (owner.LenientValueText, null);
 
-    public string ReplicaKey(long leaseId) => string.Create(CultureInfo.InvariantCulture, $"{_replicas}{leaseId:x}");
+    public string ReplicaKey(long leaseId) => string.Create(CultureInfo.InvariantCulture, $"{_hashedReplicas}{leaseId:x}");
 
     public string OwnerKey(int count, int index, long leaseId) =>
         string.Create(CultureInfo.InvariantCulture, $"{OwnerPrefix(count, index)}{leaseId:x}");
@@ -56,7 +58,7 @@ internal sealed class PartitionKeys(string name)
     public PartitionReplica? ReadReplica(KeyValue pair) =>
         pair.KeyText.StartsWith(_replicas, StringComparison.Ordinal) && LockKeyMatcher.Matches(pair)
         && pair.LenientValueText.Split(' ', 2) is [var countText, var replicaName] && ReadNumber(countText) is > 0 and var count
-            ? new PartitionReplica(pair, count, replicaName)
+            ? new PartitionReplica(pair, count, replicaName, pair.KeyText.StartsWith(_hashedReplicas, StringComparison.Ordinal))
             : null;
 
     /// <summary>Returns the partition that a key is about, or null if it is not among the owners. A malformed key has the count 0.</summary>
@@ -76,7 +78,12 @@ internal sealed class PartitionKeys(string name)
 /// <param name="Registration">Its key, whose create revision is its seniority.</param>
 /// <param name="Count">The number of partitions that it was given.</param>
 /// <param name="Name">Its name for operators.</param>
-internal sealed record PartitionReplica(KeyValue Registration, int Count, string Name);
+/// <param name="RanksByHash">False for a replica of release 0.11, which ranks all replicas by seniority.</param>
+internal sealed record PartitionReplica(KeyValue Registration, int Count, string Name, bool RanksByHash)
+{
+    /// <summary>The hash of its lease ID, which is different for each set and replica. The set's name would not do: decorators rename keys.</summary>
+    public ulong Hash { get; } = Partitions.Hash(KeyRange.ToUtf8(Registration.Lease.ToString("x", CultureInfo.InvariantCulture)));
+}
 
 /// <summary>How often in a row a partition's method has thrown, and its last exception.</summary>
 internal sealed record PartitionFailure(int Count, string Reason);

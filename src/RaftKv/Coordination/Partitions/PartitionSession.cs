@@ -29,7 +29,7 @@ internal sealed class PartitionSession
     {
         (_context, _lease, _stopping) = (context, lease, stopping);
         _wakeSignal = new WakeSignal(context.Store, context.Clock);
-        _watcher = new PartitionWatcher(context, lease, _lock, OnChanged);
+        _watcher = new PartitionWatcher(context, lease, _lock, OnTableChanged);
         _writer = new PartitionWriter(context, lease, _endedSource.Token);
         _unresponsiveReplicas = new UnresponsiveReplicaDetector(context.Clock, context.Settings.TimeToLive);
     }
@@ -50,7 +50,7 @@ internal sealed class PartitionSession
     public async Task RunAsync()
     {
         using CancellationTokenRegistration lostRegistration = _lease.InternalLostToken.UnsafeRegister(_ => End(), null);
-        using CancellationTokenRegistration stopRegistration = _stopping.UnsafeRegister(_ => OnChanged(), null);
+        using CancellationTokenRegistration stopRegistration = _stopping.UnsafeRegister(_ => EndOrWake(), null);
         Task watchTask = WatchAsync();
         try
         {
@@ -106,20 +106,23 @@ internal sealed class PartitionSession
         _wakeSignal.Set();
     }
 
-    // This does not wait for the loop, which may be waiting for a write.
-    private void OnChanged()
+    private void OnTableChanged() => MarkLosses(_ownedRuns.Keys);
+
+    // This does not wait for the loop, which may be waiting for a write. The indexes are enumerated under the lock.
+    private void MarkLosses(IEnumerable<int> indexes)
     {
         List<WaitQueueEntry> gone = [];
-        bool hasStopped;
         lock (_lock)
         {
-            hasStopped = _stopping.IsCancellationRequested && _unfinishedRuns.Count == 0;
             if (_watcher.Table is { } table)
             {
-                foreach ((int index, PartitionRun run) in _ownedRuns)
+                foreach (int index in indexes)
                 {
-                    if (IsGone(run.Entry, table.OwnerOf(index), table) && _ownedRuns.Remove(index))
+                    if (_ownedRuns.TryGetValue(index, out PartitionRun? run) && IsGone(run.Entry, table.OwnerOf(index), table))
+                    {
+                        _ownedRuns.Remove(index);
                         gone.Add(run.Entry);
+                    }
                 }
                 if (_registration is { IsHeld: true } entry && IsGone(entry, table.FindReplica(_lease.Id)?.Registration, table))
                     gone.Add(entry);
@@ -127,6 +130,14 @@ internal sealed class PartitionSession
         }
         foreach (WaitQueueEntry entry in gone)
             entry.MarkLost();
+        EndOrWake();
+    }
+
+    private void EndOrWake()
+    {
+        bool hasStopped;
+        lock (_lock)
+            hasStopped = _stopping.IsCancellationRequested && _unfinishedRuns.Count == 0;
         if (hasStopped)
             End();
         else
@@ -172,8 +183,11 @@ internal sealed class PartitionSession
             // A replica that was passed over has no share, and keeps its partitions until it has one again.
             int? share = table.IsStandingBy ? 0 : own?.Share;
             LogChanges(table, share);
-            PartitionRun[] running = _ownedRuns.Count > share ? [.. _ownedRuns.Values.Where(static run => run.Entry.IsHeld)] : [];
-            PartitionRun[] surplus = running.Length > share ? [.. running.OrderBy(static run => run.Entry.CreateRevision).Skip(share.Value)] : [];
+            // This runs after each release of thousands, so it reads no clock and copies nothing unless there is a surplus.
+            IEnumerable<PartitionRun> running = _ownedRuns.Values.Where(static run => run.Entry.Lease.EndReason is null);
+            PartitionRun[] surplus = _ownedRuns.Count > share && running.Count() > share
+                ? [.. running.OrderBy(static run => run.Entry.CreateRevision).Skip(share.Value)]
+                : [];
             List<PartitionAllotment> unresponsive = _unresponsiveReplicas.Find(table, allotments.Where(allotment => allotment != own));
             return (surplus, [.. PlanWrites(table, own, unresponsive).Take(ConcurrentWritesMax)]);
         }
@@ -204,7 +218,7 @@ internal sealed class PartitionSession
             if (table.OwnerOf(index) is { } owner && owner.Lease == _lease.Id && !_ownedRuns.ContainsKey(index))
                 yield return Deletion(owner);
         }
-        foreach (PartitionRun run in _ownedRuns.Values.Where(static run => run.Entry.IsHeld && run.Failure != run.StoredFailure))
+        foreach (PartitionRun run in _ownedRuns.Values.Where(static run => run.Failure != run.StoredFailure && run.Entry.IsHeld))
             yield return () => _writer.StoreFailureAsync(run);
     }
 
@@ -226,7 +240,7 @@ internal sealed class PartitionSession
         WaitQueueEntry registration = await _writer.RegisterAsync().InPlace();
         _registration?.Lease.LeaveSharedLease();
         _registration = registration;
-        OnChanged();
+        OnTableChanged();
     }
 
     private async Task ClaimAsync(int index, WaitQueueEntry registration)
@@ -239,7 +253,7 @@ internal sealed class PartitionSession
         lock (_lock)
             (_ownedRuns[index], _unfinishedRuns[run]) = (run, finished.Task);
         // The table may already show that the key is gone again.
-        OnChanged();
+        MarkLosses([index]);
         _ = RunPartitionAsync(run, finished);
     }
 
@@ -253,6 +267,6 @@ internal sealed class PartitionSession
                 _ownedRuns.Remove(run.Index);
         }
         finished.SetResult();
-        OnChanged();
+        EndOrWake();
     }
 }

@@ -2,8 +2,8 @@ namespace RaftKv.Coordination;
 
 /// <summary>A copy of a set's keys at one revision, and the shares that follow from them. It is not thread-safe.</summary>
 /// <remarks>
-/// Every replica computes the same shares from the same keys, so none has to assign the partitions. The oldest replicas get the remainder. A join
-/// therefore raises no share, and a stop lowers none, so that no partition moves between two replicas that stay.
+/// Every replica computes the same shares from the same keys, so none has to assign the partitions. The replicas of the first ranks get the
+/// remainder. A join or a stop keeps the order of the others, so that no partition moves between two replicas that stay.
 /// </remarks>
 internal sealed class PartitionTable(PartitionKeys keys, int count)
 {
@@ -65,7 +65,7 @@ internal sealed class PartitionTable(PartitionKeys keys, int count)
     /// <param name="ownIndexes">The caller's partitions, which may be ahead of this table.</param>
     public List<PartitionAllotment> Allot(long ownLeaseId, ICollection<int> ownIndexes)
     {
-        PartitionReplica[] sharers = IsStandingBy ? [] : [.. Replicas.Where(replica => replica.Count == count)];
+        PartitionReplica[] sharers = IsStandingBy ? [] : Rank([.. Replicas.Where(replica => replica.Count == count)]);
         int[] free = _ownersOfOtherCounts.Count > 0
             ? []
             : [.. Enumerable.Range(0, count).Where(index => _owners[index] is null && !ownIndexes.Contains(index))];
@@ -79,6 +79,14 @@ internal sealed class PartitionTable(PartitionKeys keys, int count)
             start += length;
         }
         return allotments;
+    }
+
+    // A hash spreads the remainders of many sets. But a replica of release 0.11 computes its share and its free partitions from those that are
+    // older, so they keep the order of seniority. An upgrade adds only younger replicas, and therefore never changes the order.
+    private static PartitionReplica[] Rank(PartitionReplica[] oldestFirst)
+    {
+        int seniorCount = Array.FindLastIndex(oldestFirst, static replica => !replica.RanksByHash) + 1;
+        return [.. oldestFirst.Take(seniorCount), .. oldestFirst.Skip(seniorCount).OrderBy(static replica => replica.Hash)];
     }
 
     private void SetOwner(int index, KeyValue? owner)

@@ -27,9 +27,7 @@ public sealed class Partitions
     public static int IndexOf(ReadOnlySpan<byte> key, int count)
     {
         ValidateCount(count);
-        Span<byte> hash = stackalloc byte[SHA256.HashSizeInBytes];
-        SHA256.HashData(key, hash);
-        return (int)(BinaryPrimitives.ReadUInt64BigEndian(hash) % (ulong)count);
+        return (int)(Hash(key) % (ulong)count);
     }
 
     /// <inheritdoc cref="IndexOf(ReadOnlySpan{byte}, int)"/>
@@ -67,6 +65,13 @@ public sealed class Partitions
         Validate(count, holdOptions);
         PartitionSettings settings = new(name, new PartitionKeys(name), count, holdOptions.TimeToLive);
         await CreateRunner(settings, work, StoreEnvironment.LoggerOf(_leasePool.Store)).RunAsync(stopping).InPlace();
+    }
+
+    internal static ulong Hash(ReadOnlySpan<byte> bytes)
+    {
+        Span<byte> hash = stackalloc byte[SHA256.HashSizeInBytes];
+        SHA256.HashData(bytes, hash);
+        return BinaryPrimitives.ReadUInt64BigEndian(hash);
     }
 
     internal static void Validate(int count, HoldOptions options)

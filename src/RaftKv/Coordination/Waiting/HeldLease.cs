@@ -93,10 +93,11 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
             shares.Remove(this);
     }
 
-    /// <summary>The holds whose keys the lease should have, oldest first.</summary>
+    /// <summary>The holds whose keys a renewal checks, oldest first.</summary>
     public WaitQueueEntry[] ListHolds() => Hold is { } hold
         ? [hold]
-        : [.. ListShares().Select(static share => share.Hold).OfType<WaitQueueEntry>().OrderBy(static entry => entry.CreateRevision)];
+        : LostKeySearch.SelectChecked(
+            ListShares().Select(static share => share.Hold).OfType<WaitQueueEntry>().OrderBy(static entry => entry.CreateRevision));
 
     /// <summary>Starts work for the lease in its holder's execution context, by which a decorator may route requests.</summary>
     public void RunInHolderContext(Action work)

@@ -17,9 +17,6 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
 {
     private const int IdleLeasesMax = 64;
 
-    // Into how many parts the search for a missing key divides a lease's holds at each step. Two steps suffice for any set of partitions.
-    private const int KeySearchParts = 65;
-
     private static readonly TimeSpan CheckIntervalMax = TimeSpan.FromMilliseconds(250);
 
     // How long a caller waits for a revocation. If that fails, the other waiters proceed when the lease expires.
@@ -249,7 +246,8 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         try
         {
             WaitQueueEntry[] holds = lease.ListHolds();
-            bool hasAllKeys = await KeepAliveAsync(lease.Id, holds).InPlace();
+            LostKeySearch search = new(store.Leases, lease.Id);
+            bool hasAllKeys = await search.KeepAliveAsync(holds).InPlace();
             // A shared lease continues for the other holds, which must not wait for the search on a slow link.
             if (hasAllKeys || lease.Hold is null)
             {
@@ -260,7 +258,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
                 }
             }
             if (!hasAllKeys)
-                await FindLossesAsync(lease.Id, holds).InPlace();
+                await search.MarkLossesAsync(holds).InPlace();
         }
         catch (Exception failure)
         {
@@ -277,24 +275,5 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
             lease.End(loss);
         else if (renewedHold is { AcquiredAt: not null })
             await KeyLossMonitor.CheckOwnershipAsync(renewedHold).InPlace();
-    }
-
-    // Returns whether all keys exist.
-    private ValueTask<bool> KeepAliveAsync(long id, WaitQueueEntry[] holds) => HoldRenewalScope.KeepAliveAsync(
-        store.Leases, id, holds.Length == 0 ? default : new HeldKeys(holds[0].CreateRevision, holds[^1].CreateRevision, holds.Length));
-
-    // The leader does not say which keys are gone, so further renewals ask about ever smaller parts.
-    private async Task FindLossesAsync(long id, WaitQueueEntry[] holds)
-    {
-        if (holds is not [var hold])
-            await Task.WhenAll(holds.Chunk((holds.Length + KeySearchParts - 1) / KeySearchParts).Select(SearchAsync)).InPlace();
-        else if (!hold.IsHolderDeletingKey)
-            hold.MarkLost();
-
-        async Task SearchAsync(WaitQueueEntry[] part)
-        {
-            if (Array.Exists(part, static entry => entry.Lease.EndReason is not { IsLoss: true }) && !await KeepAliveAsync(id, part).InPlace())
-                await FindLossesAsync(id, part).InPlace();
-        }
     }
 }

@@ -52,6 +52,9 @@ internal sealed class WaitQueueEntry
     /// <summary>Whether the holder was told to stop, but still keeps others out.</summary>
     public bool IsHeldWhileStopping => Lease.EndReason == HoldEndReason.Stopping && Lease.IsSurelyUnexpired && !_isLost;
 
+    /// <summary>Whether the key should exist, because it is neither known to be lost nor being released.</summary>
+    public bool IsKeyExpected => !_isLost && Volatile.Read(ref _isReleased) == 0;
+
     /// <summary>Whether the lease may have run out. Otherwise a hold that has ended was released or deleted on purpose.</summary>
     public bool MayHaveExpired => !Lease.IsSurelyUnexpired;
 
