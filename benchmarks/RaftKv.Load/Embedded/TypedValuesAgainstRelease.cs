@@ -1,13 +1,10 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Text.Json.Serialization;
 using RaftKv.Released;
 
 namespace RaftKv.Load.Embedded;
 
 /// <summary>Typed puts, gets and updates of one embedded member, with today's libraries and with those of a release, in turns.</summary>
-/// <remarks>
-/// The values are the worst case for the checks among ordinary types: many small records that are not sealed, so each needs a look at its type.
-/// </remarks>
+/// <remarks>The values are the worst case for the checks among ordinary types: many small records.</remarks>
 internal sealed partial class TypedValuesAgainstRelease : IMeasurement
 {
     private const int Keys = 64;
@@ -51,8 +48,7 @@ internal sealed partial class TypedValuesAgainstRelease : IMeasurement
     /// <inheritdoc cref="StoreAgainstRelease.OpenAsync"/>
     public static async Task<(IAsyncDisposable Store, Func<Task<double>>[] Rates)> OpenAsync(string directory, int size)
     {
-        Order order = new(
-            "customer-000001", 1, [.. Enumerable.Range(0, Math.Max(1, (size / LineBytes) - 1)).Select(line => new Line($"sku-{line:D8}", 2, 1999))]);
+        Order order = OrderOf(size);
         string[] keys = [.. Enumerable.Range(0, Keys).Select(number => $"orders/{number:D4}")];
         KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = directory });
         foreach (string key in keys)
@@ -69,11 +65,12 @@ internal sealed partial class TypedValuesAgainstRelease : IMeasurement
         string NextKey() => keys[Interlocked.Increment(ref calls) % Keys];
     }
 
-    [SuppressMessage("Performance", "CA1852", Justification = "A type that is not sealed costs more to check.")]
-    internal record Line(string Sku, int Count, long Cents);
+    public static Order OrderOf(int size) => new(
+        "customer-000001", 1, [.. Enumerable.Range(0, Math.Max(1, (size / LineBytes) - 1)).Select(line => new Line($"sku-{line:D8}", 2, 1999))]);
 
-    [SuppressMessage("Performance", "CA1852", Justification = "A type that is not sealed costs more to check.")]
-    internal record Order(string Customer, long Version, List<Line> Lines);
+    internal sealed record Line(string Sku, int Count, long Cents);
+
+    internal sealed record Order(string Customer, long Version, List<Line> Lines);
 
     [JsonSerializable(typeof(Order))]
     internal sealed partial class OrderJson : JsonSerializerContext;

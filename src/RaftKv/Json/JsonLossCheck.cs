@@ -1,301 +1,220 @@
 using System.Collections;
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using System.Text;
 using System.Text.Json;
-using System.Text.Json.Nodes;
-using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using Items = (System.Collections.IList Values, System.Collections.IList? Keys);
 
 namespace RaftKv;
 
-/// <summary>Finds what a value of one type would lose if it were serialized and deserialized.</summary>
-/// <remarks>
-/// The type alone cannot tell: a field that JSON omits may be a cache, and a member of a base type may never hold a derived one. So the type decides
-/// only where to look. The check visits those parts of a value, and makes a copy through JSON only of an object with doubtful state
-/// or with code of its own that runs while it is read.
-/// </remarks>
+/// <summary>Compares a value with the copy that is read from its JSON. The contract only tells what is exempt, and explains a difference.</summary>
 internal sealed class JsonLossCheck
 {
-    private static readonly ConditionalWeakTable<JsonTypeInfo, JsonLossCheck> Cache = [];
+    private static readonly ConditionalWeakTable<JsonTypeInfo, JsonLossCheck?> Cache = [];
 
     private readonly JsonTypeInfo _info;
-    private readonly Type _type;
-    private readonly bool _isOpaque;
-    private readonly bool _isObject;
-    private readonly bool _needsCopy;
-    private readonly bool _isStack;
-    private readonly JsonTypeState? _state;
+    private readonly bool _isConverted;
     private readonly Member[] _members = [];
-    private readonly Member[] _membersToVisit = [];
+    private readonly JsonTypeState.Part[] _doubtful = [];
+    private readonly JsonLossCheck? _key;
     private readonly JsonLossCheck? _element;
+    private readonly Func<object, object, bool>? _haveEqualItems;
 
     // The derived types, or the cases of a union.
     private readonly Dictionary<Type, JsonLossCheck> _runtimeTypes = [];
 
-    // True while the constructor runs, so that a recursive type is visited.
-    private readonly bool _needsVisit = true;
-    private Type? _lastPlainCollection;
-
-    private JsonLossCheck(JsonTypeInfo info, Dictionary<JsonTypeInfo, JsonLossCheck> built)
+    private JsonLossCheck(JsonTypeInfo info, Dictionary<JsonTypeInfo, JsonLossCheck> built, bool isConverted = false)
     {
-        (built[info], _info, _type) = (this, info, info.Type);
-        _isOpaque = info.Kind == JsonTypeInfoKind.None || JsonTypeState.LacksMetadata(info);
-        if (_isOpaque)
-        {
-            _needsVisit = _isObject = _type == typeof(object) && HasBuiltInConverter;
+        (built[info], _info, _isConverted) = (this, info, isConverted || JsonMembers.HasCustomConverter(info));
+        foreach (Type type in JsonMembers.CasesOf(info).Concat(info.PolymorphismOptions?.DerivedTypes
+            .Where(derived => derived.TypeDiscriminator != null || info.TypeClassifier != null).Select(static derived => derived.DerivedType) ?? []))
+            _runtimeTypes[type] = CheckOf(JsonMembers.TypeInfoOf(type, info.Options))!;
+        if (info.Kind is JsonTypeInfoKind.None or JsonTypeInfoKind.Union)
             return;
-        }
-        if (info.Kind == JsonTypeInfoKind.Union)
-        {
-            foreach (Type type in JsonMembers.CasesOf(info))
-                _runtimeTypes[type] = CheckOf(JsonMembers.WithoutNullable(info.Options.GetTypeInfo(type)))!;
-            return;
-        }
-        _state = JsonTypeState.Of(info);
-        _needsCopy = _state.Doubtful.Length > 0 || !_state.IsCreatable || _state.MayAlterValues;
-        _isStack = JsonMembers.IsStack(_type);
-        _members = [.. _state.Restored.Select(property => new Member(property, CheckOf(JsonMembers.TypeInfoOf(property))))];
-        _membersToVisit = [.. _members.Where(static member => member.MayBeOmitted || member.Check is { _needsVisit: true })];
-        _element = CheckOf(JsonMembers.ElementInfoOf(info));
-        foreach (JsonDerivedType derived in info.PolymorphismOptions?.DerivedTypes.Where(static derived => derived.TypeDiscriminator != null) ?? [])
-            _runtimeTypes[derived.DerivedType] = CheckOf(info.Options.GetTypeInfo(derived.DerivedType))!;
-        _needsVisit = !_type.IsSealed || _needsCopy || _isStack || _membersToVisit.Length > 0 || _element is { _needsVisit: true } || RenamesKeys;
+        _doubtful = JsonTypeState.Of(info).Doubtful;
+        // Extension data comes first, because it can explain why another member differs.
+        _members = [.. JsonTypeState.Of(info).Restored.Where(static member => !JsonTypeState.IsOneWay(member))
+            .OrderBy(static member => !member.IsExtensionData).Select(member => new Member(member, CheckOf(JsonMembers.TypeInfoOf(member))))];
+        (_key, _element) = (CheckOf(JsonMembers.TypeInfoOf(info.KeyType, info.Options)), CheckOf(JsonMembers.ElementInfoOf(info)));
+        _haveEqualItems = _key is null && _element is { IsLeaf: true } ? StateComparer.Unboxed(info.ElementType!, getter: null) : null;
 
         JsonLossCheck? CheckOf(JsonTypeInfo? part) => part is null ? null : built.GetValueOrDefault(part) ?? new JsonLossCheck(part, built);
     }
 
-    private bool HasBuiltInConverter => _info.Converter.GetType().Assembly == typeof(JsonConverter).Assembly;
+    private bool IsLeaf => _info.Kind == JsonTypeInfoKind.None;
 
-    private bool RenamesKeys => _info is { Kind: JsonTypeInfoKind.Dictionary, Options.DictionaryKeyPolicy: not null };
-
-    /// <summary>Returns the first loss, with its path from the root, or null.</summary>
-    /// <param name="value">A value that has been serialized, so it has no cycles unless the options handle references.</param>
-    /// <param name="info">Its contract.</param>
-    /// <param name="json">The serialized value.</param>
-    public static JsonLoss? Find<T>(T value, JsonTypeInfo<T> info, ReadOnlySpan<byte> json)
+    /// <summary>Returns the first loss, or null. If stored members were merged into the JSON, the copy may have more extension data.</summary>
+    public static JsonLoss? Find(object? value, JsonTypeInfo info, Func<object?> read, bool isMerged = false)
     {
-        JsonLossCheck check = Cache.GetValue(info, static root => new JsonLossCheck(JsonMembers.WithoutNullable(root), []));
-        // The writer replaces half of a surrogate pair with this escape sequence. Only then are the strings worth a visit.
-        bool checksText = json.IndexOf("\\uFFFD"u8) >= 0;
-        return check._needsVisit || checksText
-            ? check.Find(value, new Visit(checksText, info.Options.ReferenceHandler is null ? null : new(ReferenceEqualityComparer.Instance)))
-                ?.Under(JsonMembers.NameWithoutArity(check._type))
+        JsonLossCheck? check = Cache.GetValue(info, static root => JsonMembers.WithoutNullable(root) is var plain
+            && JsonMembers.ReachableTypes([plain]).TrueForAll(static part => !JsonTypeState.LacksMetadata(part.Info)) ? new(plain, []) : null);
+        Visit visit = new(isMerged, info.Options.ReferenceHandler is null ? null : new(ReferenceEqualityComparer.Instance), Owners: []);
+        return value is not null && check is { _isConverted: false } && check.FindInCopy(value, read, visit) is { IsExempt: false } loss
+            ? loss.Under(JsonMembers.NameWithoutArity(check._info.Type))
             : null;
     }
 
-    private static JsonLoss? FindInText(string text)
+    private JsonLoss? FindInCopy(object value, Func<object?> read, Visit visit)
     {
-        for (ReadOnlySpan<char> rest = text; !rest.IsEmpty;)
+        Exception failure;
+        try
         {
-            if (Rune.DecodeFromUtf16(rest, out _, out int length) != System.Buffers.OperationStatus.Done)
-                return new("", "contains half of a surrogate pair, which UTF-8 cannot encode. Cut text between characters, or store bytes.");
-            rest = rest[length..];
+            return Compare(value, read(), visit);
         }
-        return null;
+        catch (Exception caught) when (caught is not OutOfMemoryException)
+        {
+            failure = caught;
+        }
+        JsonLossCheck actual = _runtimeTypes.GetValueOrDefault(value.GetType(), this);
+        if (actual._info.Kind == JsonTypeInfoKind.Object && actual._info.Type != value.GetType())
+            return JsonLoss.OtherType(value.GetType(), _info.Type);
+        // Copies of the parts show which one is to blame. If only converters fail, all other parts have been checked in that way.
+        JsonLoss? loss = _isConverted ? JsonLoss.Exempt : actual.FindInParts(value, visit);
+        return loss is null || (loss.IsExempt && actual._doubtful.Length > 0) ? JsonLoss.Unreadable(value, actual._info, failure) : loss;
     }
 
-    private JsonLoss? Find(object? value, Visit visit)
+    private JsonLoss? FindInParts(object value, Visit visit)
     {
-        if (value is null)
+        if (visit.Owners.Contains(value, ReferenceEqualityComparer.Instance))
             return null;
-        if (_isOpaque)
-            return FindInOpaque(value, visit);
-        if (_info.Kind == JsonTypeInfoKind.Union)
-            return FindInUnion(value, visit);
+        visit = visit with { Owners = [.. visit.Owners, value] };
+        IEnumerable<JsonLoss?> losses =
+            _info.UnionDeconstructor?.Invoke(value) is ({ } type, var held) ? [FindIn(held, _runtimeTypes[type], "")]
+            : _element is null ? _members.Select(member => FindIn(member.Get(value), member.Check ?? member.ConverterCheck, member.Step))
+            : ItemsOf(value) is var (values, keys) ? [.. FindInAll(values, _element), .. FindInAll(keys, _key)] : [];
+        return losses.OfType<JsonLoss>().MinBy(static loss => loss.IsExempt);
+
+        IEnumerable<JsonLoss?> FindInAll(IList? items, JsonLossCheck? check) => items?.Cast<object>().Select(item => FindIn(item, check, "[]")) ?? [];
+
+        // NaN can be written only with the attributes of its member.
+        JsonLoss? FindIn(object? part, JsonLossCheck? check, string step) => part is null or double or float ? null : check?.FindInCopy(
+            part, () => JsonSerializer.Deserialize(JsonSerializer.Serialize(part, check._info), check._info), visit)?.Under(step);
+    }
+
+    private JsonLoss? Compare(object? value, object? copy, Visit visit)
+    {
+        if (value == copy || _isConverted)
+            return null;
+        if (value is null || copy is null || IsLeaf)
+            return StateComparer.AreEqualValues(value, copy) ? null : JsonLoss.Changed(value, copy, _info);
+        if (visit.Copies?.GetValueOrDefault(value) == copy)
+            return null;
+        RuntimeHelpers.EnsureSufficientExecutionStack();
+        visit.Copies?[value] = copy;
+        JsonLoss? loss = _info.UnionDeconstructor is not { } open ? CompareContents(value, copy, visit) : (open(value), open(copy)) switch
+        {
+            ((_, null), (_, null)) => null,
+            (({ } type, var held), (var copyType, var heldCopy)) when type == copyType => _runtimeTypes[type].Compare(held, heldCopy, visit),
+            _ => JsonLoss.Unreadable(value, _info, null),
+        };
+        if (loss is not null)
+            visit.Copies?.Remove(value);
+        return loss;
+    }
+
+    private JsonLoss? CompareContents(object value, object copy, Visit visit)
+    {
         Type type = value.GetType();
-        if (type != _type && type != _lastPlainCollection)
-        {
-            if (_runtimeTypes.TryGetValue(type, out JsonLossCheck? derived))
-                return derived.Find(value, visit);
-            if (FindInUndeclaredType(value, type) is { } typeLoss)
-                return typeLoss;
-        }
-        if (visit.Seen?.Add(value) == false)
-            return null;
-        if (_needsCopy && FindInCopy(value, omitted: null) is { } stateLoss)
-            return stateLoss;
-        foreach (Member member in visit.ChecksText ? _members : _membersToVisit)
-        {
-            if (FindInMember(value, member, visit) is { } memberLoss)
-                return memberLoss;
-        }
-        return _element is null ? null : FindInCollection(value, _element, visit, isExtensionData: false);
-    }
-
-    private JsonLoss? FindInOpaque(object value, Visit visit)
-    {
-        if (_isObject && (_info.Options.UnknownTypeHandling == JsonUnknownTypeHandling.JsonNode ? value is not JsonNode : value is not JsonElement))
-        {
-            return new("", $"is declared as object, so its {JsonMembers.NameWithoutArity(value.GetType())} would be read as a "
-                + $"{_info.Options.UnknownTypeHandling}. Declare the type that it holds.");
-        }
-        return visit.ChecksText && value is string or char && HasBuiltInConverter ? FindInText(value.ToString()!) : null;
-    }
-
-    // JSON does not name the case, so only a copy shows which one is read.
-    private JsonLoss? FindInUnion(object union, Visit visit)
-    {
-        if (_info.UnionDeconstructor!(union) is not ({ } type, { } held))
-            return null;
-        if (_runtimeTypes[type].Find(held, visit) is { } loss)
-            return loss;
-        Exception? cause = null;
-        try
-        {
-            if (JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(union, _info), _info) is { } copy
-                && _info.UnionDeconstructor(copy) is (var readType, _) && readType == type)
-                return null;
-        }
-        catch (Exception failure) when (failure is not OutOfMemoryException)
-        {
-            cause = failure;
-        }
-        return new("", $"holds a {JsonMembers.NameWithoutArity(type)}, which would not be read as that case. Give the union a [JsonUnion] with "
-            + "a TypeClassifier that tells its cases apart.", cause);
-    }
-
-    private JsonLoss? FindInUndeclaredType(object value, Type type)
-    {
-        (string name, string declaredName) = (JsonMembers.NameWithoutArity(type), JsonMembers.NameWithoutArity(_type));
-        if (_info.Kind == JsonTypeInfoKind.Object)
-        {
-            return new("", $"holds a {name}, which would be read as a {declaredName}. Declare it as {name}, or give {declaredName} "
-                + $"a discriminator for it: [JsonDerivedType(typeof({name}), \"{name}\")].");
-        }
+        if (type != _info.Type && type == copy.GetType() && _runtimeTypes.TryGetValue(type, out JsonLossCheck? derived))
+            return derived._isConverted ? null : derived.CompareContents(value, copy, visit);
+        if (_element is null && (type != _info.Type || type != copy.GetType()))
+            return StateComparer.AreEqualValues(value, copy) ? null : JsonLoss.OtherType(type, copy.GetType());
         // Any sequence may come back as a list. Only what a subclass adds to a collection is lost.
-        FieldInfo[] added = JsonMembers.FindCollectionBaseType(type) is { } baseType && !type.IsAssignableFrom(_type)
-            ? [.. JsonTypeState.FieldsOf(type, baseType.IsAssignableFrom(_type) && _type.IsClass ? _type : baseType)]
-            : [];
-        if (added.Length == 0)
-            _lastPlainCollection = type;
-        return added.FirstOrDefault(field => !Equals(field.GetValue(value), JsonTypeState.DefaultOf(field.FieldType))) is { } lost
-            ? new($".{JsonMembers.PropertyNameOf(lost.Name)}", JsonTypeState.CollectionAdvice)
-            : null;
+        if (type != _info.Type && JsonTypeState.FindLostCollectionField(value, copy, _info.Type) is { } added)
+            return new($".{JsonMembers.PropertyNameOf(added.Name)}", JsonTypeState.CollectionAdvice);
+        foreach (Member member in _members)
+        {
+            if (member.AreEqual?.Invoke(value, copy) != true && member.Compare(value, copy, visit) is { } loss)
+                return loss.Under(member.Step);
+        }
+        // A query may yield other items each time that it runs. Then its items are copied one by one.
+        if (_element is not null && _haveEqualItems?.Invoke(value, copy) != true && CompareItems(value, copy, visit) is { } itemLoss)
+            return value is not IEnumerator || copy is IEnumerator ? itemLoss : FindInParts(value, visit) is { IsExempt: false } loss ? loss : null;
+        return _doubtful.Length == 0 ? null : CompareDoubtfulState(value, copy);
     }
 
-    private JsonLoss? FindInMember(object owner, Member member, Visit visit)
-    {
-        if (!member.MayBeOmitted && member.Check is not { _needsVisit: true } && !visit.ChecksText)
-            return null;
-        object? value = member.Get(owner);
-        if (member.MayBeOmitted && Equals(value, member.Default))
-        {
-            if (FindInCopy(owner, member) is { } loss)
-                return loss;
-            // The copy has shown that the member starts with its default, so omitting it is harmless.
-            member.MayBeOmitted = false;
-        }
-        // Extension data is written as members, so what changes the keys of a dictionary does not apply.
-        if (member is { IsExtensionData: true, Check._element: { } element } && value is not null)
-            return member.Check.FindInCollection(value, element, visit, isExtensionData: true)?.Under(member.Step);
-        return member.ShouldSerialize?.Invoke(owner, value) == false ? null : member.Check?.Find(value, visit)?.Under(member.Step);
-    }
+    // A field that only backs a restored member is judged as that member, whose converter may change it on purpose.
+    private JsonLoss? CompareDoubtfulState(object value, object copy) => _doubtful.FirstOrDefault(part =>
+        !_members.Any(member => Equals(part.Get(value), member.Get(value)) && Equals(part.Get(copy), member.Get(copy)))
+        && !StateComparer.HaveEqualPart(value, copy, part.Get)) is { } lost ? new($".{lost.Name}", lost.Advice) : null;
 
-    private JsonLoss? FindInCollection(object collection, JsonLossCheck element, Visit visit, bool isExtensionData)
+    private JsonLoss? CompareItems(object collection, object copy, Visit visit)
     {
-        if (_isStack && JsonMembers.ItemsOf(collection, _info).Cast<object>().Skip(1).Any())
-            return new("", "is a stack, which would be read in reverse order. Use a List<T>.");
-        if ((visit.ChecksText || RenamesKeys) && !isExtensionData && collection is IDictionary dictionary && FindInKeys(dictionary) is { } keyLoss)
-            return keyLoss;
-        if (!element._needsVisit && !visit.ChecksText)
-            return null;
-        // An indexer is several times faster than an enumerator that is called through its interface.
-        if (collection is IList list)
+        (Items items, Items copies) = (ItemsOf(collection), ItemsOf(copy));
+        if (items.Values.Count != copies.Values.Count)
+            return JsonLoss.Changed(collection, copy, _info);
+        for (int i = 0; i < items.Values.Count; i++)
         {
-            for (int i = 0, count = list.Count; i < count; i++)
-            {
-                if (element.Find(list[i], visit) is { } loss)
-                    return loss.Under("[]");
-            }
-            return null;
-        }
-        foreach (object? item in JsonMembers.ItemsOf(collection, _info))
-        {
-            if (element.Find(item, visit) is { } loss)
-                return loss.Under("[]");
+            if (CompareItem(items, i, copies, i, visit) is not { } loss)
+                continue;
+            Type type = JsonMembers.FindCollectionBaseType(copy.GetType()) ?? copy.GetType();
+            return _key is not null || type.Name.Contains("Set", StringComparison.Ordinal) ? CompareInAnyOrder(items, copies, i, loss, visit)
+                : JsonMembers.IsStack(type) ? new("", "is a stack, which would be read in reverse order. Use a List<T>.") : loss;
         }
         return null;
     }
 
-    private JsonLoss? FindInKeys(IDictionary dictionary) => dictionary.Keys.OfType<string>()
-        .Select(key => (_info.Options.DictionaryKeyPolicy?.ConvertName(key) ?? key) == key
-            ? FindInText(key)
-            : new("", "has a key that DictionaryKeyPolicy changes, and reading does not change it back. Remove the policy."))
-        .FirstOrDefault(static loss => loss is not null);
-
-    private JsonLoss? FindInCopy(object value, Member? omitted)
+    // The order of a set or a dictionary depends on hash codes, or on a comparer that is not stored. An item's text finds its likely copy first.
+    private JsonLoss? CompareInAnyOrder(Items items, Items copies, int first, JsonLoss firstLoss, Visit visit)
     {
-        object copy;
-        try
+        HashSet<int> unmatched = [.. Enumerable.Range(first, items.Values.Count - first)];
+        ILookup<string, int> byText = unmatched.ToLookup(index => TextOf(copies, index));
+        JsonLoss? likeliest = null;
+        for (int i = first; i < items.Values.Count && likeliest is null; i++)
         {
-            copy = JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(value, _info), _info)!;
+            foreach (int other in byText[TextOf(items, i)].Where(unmatched.Contains).Union(unmatched))
+            {
+                JsonLoss? loss = (i, other) == (first, first) ? firstLoss : CompareItem(items, i, copies, other, visit);
+                likeliest = loss is null ? null : likeliest ?? loss;
+                if (loss is null && unmatched.Remove(other))
+                    break;
+            }
         }
-        catch (Exception failure) when (failure is not OutOfMemoryException)
-        {
-            string advice = _info.Kind != JsonTypeInfoKind.Object ? "Use a collection that JSON can create, such as a List<T>."
-                : _state!.IsCreatable ? "See the inner exception."
-                : "Give it a parameterless constructor, or a [JsonConstructor] whose parameters have the names and types of its properties.";
-            return new("", $"cannot be deserialized again. {advice}", failure);
-        }
-        if (omitted is not null)
-        {
-            return Equals(omitted.Get(copy), omitted.Default)
-                ? null
-                : new(omitted.Step, "is omitted when it is null or zero, and would be read as its initial value. "
-                    + "Mark it [JsonIgnore(Condition = JsonIgnoreCondition.Never)].");
-        }
-        if (_state!.MayAlterValues
-            && _members.FirstOrDefault(member => member.IsPlain && !Equals(member.Get(value), member.Get(copy))) is { } altered)
-        {
-            return new(altered.Step, "would be read with another value, because a setter or the constructor changes it. Move that logic into a "
-                + "method, or order the properties with [JsonPropertyOrder].");
-        }
-        // A field that only backs a restored member is judged as that member, whose converter may change it on purpose.
-        return _state.Doubtful.FirstOrDefault(part => !_members.Any(member => Backs(part, member, value) && Backs(part, member, copy))
-            && !StateComparer.HaveEqualPart(value, copy, part.Get)) is { } lost
-            ? new($".{lost.Name}", lost.Advice)
-            : null;
+        return likeliest;
 
-        static bool Backs(JsonTypeState.Part part, Member member, object owner) => Equals(part.Get(owner), member.Get(owner));
+        string TextOf(Items all, int index) => all.Keys is not null || _element!.IsLeaf
+            ? $"{(all.Keys ?? all.Values)[index]}" : JsonSerializer.Serialize(all.Values[index], _element._info);
     }
 
-    private readonly record struct Visit(bool ChecksText, HashSet<object>? Seen);
+    private JsonLoss? CompareItem(Items items, int index, Items copies, int other, Visit visit) =>
+        (_key?.Compare(items.Keys![index], copies.Keys![other], visit) is { } loss
+            ? _info.Options.DictionaryKeyPolicy is null ? loss : new("", "has a key that DictionaryKeyPolicy changes. Remove the policy.")
+            : _element!.Compare(items.Values[index], copies.Values[other], visit))?.Under("[]");
+
+    private Items ItemsOf(object all) => (JsonMembers.ItemsOf(all, _info), _key is null ? null : JsonMembers.ItemsOf(all, _info, keys: true));
+
+    // Cycles end at the Copies that have been compared, and at the Owners of the part that is copied alone.
+    private readonly record struct Visit(bool IsMerged, Dictionary<object, object>? Copies, object[] Owners);
 
     private sealed class Member(JsonPropertyInfo property, JsonLossCheck? check)
     {
-        public JsonLossCheck? Check { get; } = check;
+        /// <summary>Null if the member has a converter of its own. <see cref="ConverterCheck"/> applies that converter to a value alone.</summary>
+        public JsonLossCheck? Check => check;
+
+        public JsonLossCheck? ConverterCheck => field ??= JsonMembers.ConvertedInfoOf(property) is { } info ? new(info, [], isConverted: true) : null;
 
         public string Step { get; } = $".{JsonMembers.ClrMemberNameOf(property)}";
 
-        public bool IsExtensionData { get; } = property.IsExtensionData;
+        // A modified contract may mask or encrypt what its own getter returns.
+        public Func<object, object?> Get { get; } = property.AttributeProvider is PropertyInfo { CanRead: true } own ? own.GetValue : property.Get!;
 
-        public Func<object, object?> Get { get; } = property.Get!;
+        public Func<object, object, bool>? AreEqual { get; } =
+            check is { IsLeaf: true } && property.AttributeProvider is PropertyInfo { GetMethod: { DeclaringType.IsClass: true } getter }
+                ? StateComparer.Unboxed(getter.ReturnType, getter) : null;
 
-        public Func<object, object?, bool>? ShouldSerialize { get; } = property.ShouldSerialize;
-
-        public object? Default { get; } = JsonTypeState.DefaultOf(property.PropertyType);
-
-        /// <summary>Whether it is a text, a number or a similar value that JSON itself always writes and restores exactly.</summary>
-        public bool IsPlain => Check is { _isOpaque: true, HasBuiltInConverter: true } && Check._type.IsAssignableTo(typeof(IComparable))
-            && ShouldSerialize is null;
-
-        public bool MayBeOmitted { get; set; } = property.ShouldSerialize is not null || property.Options.DefaultIgnoreCondition switch
+        public JsonLoss? Compare(object owner, object ownerCopy, Visit visit)
         {
-            JsonIgnoreCondition.Never => false,
-            JsonIgnoreCondition.WhenWritingNull => JsonTypeState.DefaultOf(property.PropertyType) is null,
-            _ => true,
-        };
+            (object? value, object? copy) = (Get(owner), Get(ownerCopy));
+            if (property.IsExtensionData)
+            {
+                return visit.IsMerged || (IsEmpty(value) && IsEmpty(copy)) || check?.Compare(value, copy, visit) is not { } loss ? null
+                    : loss.Path == "" ? new("", "would be read with other entries. Remove any key that is also the name of a property.") : loss;
+            }
+            return !JsonMembers.IsOmitted(property, owner) ? check?.Compare(value, copy, visit)
+                : StateComparer.AreEqualValues(value, copy) ? null : new("", "is omitted, and would be read as its initial value. "
+                    + "Mark it [JsonIgnore(Condition = JsonIgnoreCondition.Never)], or [JsonIgnore] if it need not be stored.");
+
+            static bool IsEmpty(object? entries) => entries is not IEnumerable items || !items.GetEnumerator().MoveNext();
+        }
     }
-}
-
-/// <summary>A part of a value that would not be read back.</summary>
-/// <param name="Path">The members that lead to it. It has no keys or indexes, which may be confidential.</param>
-/// <param name="Problem">The rest of the sentence, and the fix.</param>
-/// <param name="Cause">What deserializing has thrown, or null.</param>
-internal sealed record JsonLoss(string Path, string Problem, Exception? Cause = null)
-{
-    public JsonLoss Under(string step) => this with { Path = step + Path };
-
-    public override string ToString() => $"{Path} {Problem}";
 }

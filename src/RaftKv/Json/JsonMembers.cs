@@ -88,32 +88,49 @@ internal static class JsonMembers
     public static JsonTypeInfo? TypeInfoOf(JsonPropertyInfo property) =>
         property is { Get: not null, CustomConverter: null } ? TypeInfoOf(property.PropertyType, property.Options) : null;
 
+    /// <summary>Returns a contract that applies a member's own converter to its type.</summary>
+    public static JsonTypeInfo? ConvertedInfoOf(JsonPropertyInfo property)
+    {
+        JsonSerializerOptions options = new(property.Options);
+        options.Converters.Insert(0, property.CustomConverter!);
+        options.MakeReadOnly();
+        return options.TryGetTypeInfo(property.PropertyType, out JsonTypeInfo? info) ? info : null;
+    }
+
+    public static bool HasCustomConverter(JsonTypeInfo info) => info.Converter.GetType().Assembly != typeof(JsonConverter).Assembly;
+
+    public static bool IsOmitted(JsonPropertyInfo property, object owner) => property.ShouldSerialize is { } shouldSerialize
+        ? !shouldSerialize(owner, property.Get!(owner))
+        : property.Options.DefaultIgnoreCondition is var condition and not JsonIgnoreCondition.Never && Equals(
+            property.Get!(owner), condition == JsonIgnoreCondition.WhenWritingNull ? null : JsonTypeState.DefaultOf(property.PropertyType));
+
     /// <summary>Returns the contract of a list's elements or a dictionary's values, or null for other types.</summary>
     public static JsonTypeInfo? ElementInfoOf(JsonTypeInfo info) =>
         info.Kind is JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary ? TypeInfoOf(info.ElementType!, info.Options) : null;
 
-    /// <summary>Returns the contract that has the members of a nullable struct. Other contracts are returned as they are.</summary>
+    /// <summary>Returns the contract of what a nullable struct holds. Other contracts are returned as they are.</summary>
     public static JsonTypeInfo WithoutNullable(JsonTypeInfo info) =>
-        info.Kind != JsonTypeInfoKind.None && Nullable.GetUnderlyingType(info.Type) is { } type ? info.Options.GetTypeInfo(type) : info;
+        Nullable.GetUnderlyingType(info.Type) is { } type && !HasCustomConverter(info) ? info.Options.GetTypeInfo(type) : info;
 
     /// <summary>Returns the types that a union can hold, or nothing for other types.</summary>
     public static IEnumerable<Type> CasesOf(JsonTypeInfo info) =>
         info.Kind == JsonTypeInfoKind.Union ? info.UnionCases.Select(static unionCase => unionCase.CaseType) : [];
 
     /// <summary>Returns the contract of the case as which a union reads the JSON. Without such a case, the contract is returned as it is.</summary>
-    public static JsonTypeInfo CaseReadFrom(JsonElement json, JsonTypeInfo info)
+    public static JsonTypeInfo CaseReadFrom(JsonElement json, JsonTypeInfo info) =>
+        info.Kind == JsonTypeInfoKind.Union && JsonObjectView.IsContainer(json) && TryRead(json, info) is { } union
+            && TypeInfoOf(info.UnionDeconstructor!(union).Item1, info.Options) is { } caseInfo ? CaseReadFrom(json, caseInfo) : info;
+
+    /// <summary>Returns null if the JSON does not fit the contract. A transaction may have read it as text or as another type.</summary>
+    public static object? TryRead(JsonElement json, JsonTypeInfo info)
     {
-        if (info.Kind != JsonTypeInfoKind.Union || !JsonObjectView.IsContainer(json))
-            return info;
         try
         {
-            return json.Deserialize(info) is { } union && info.UnionDeconstructor!(union) is ({ } type, _)
-                && TypeInfoOf(type, info.Options) is { } caseInfo ? CaseReadFrom(json, caseInfo) : info;
+            return json.Deserialize(info);
         }
         catch (Exception error) when (error is JsonException or NotSupportedException)
         {
-            // Reading the whole value reports it.
-            return info;
+            return null;
         }
     }
 
@@ -123,19 +140,19 @@ internal static class JsonMembers
         : info.UnionDeconstructor!(value) is ({ } type, var held) && TypeInfoOf(type, info.Options) is { } caseInfo ? WithoutUnion(held, caseInfo)
         : null;
 
-    /// <summary>Returns a list's elements or a dictionary's values, in the order in which they are serialized.</summary>
+    /// <summary>Returns a list's elements or a dictionary's values or keys, in the order in which they are serialized.</summary>
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
-    public static IEnumerable ItemsOf(object collection, JsonTypeInfo info) => collection switch
+    public static IList ItemsOf(object collection, JsonTypeInfo info, bool keys = false) => collection switch
     {
-        IDictionary dictionary when info.Kind == JsonTypeInfoKind.Dictionary => dictionary.Values,
+        IDictionary entries when info.Kind == JsonTypeInfoKind.Dictionary => (keys ? entries.Keys : entries.Values).Cast<object>().ToList(),
         IEnumerable pairs when info.Kind == JsonTypeInfoKind.Dictionary =>
-            pairs.Cast<object>().Select(static pair => pair.GetType().GetProperty(nameof(KeyValuePair<,>.Value))?.GetValue(pair)),
-        IEnumerable items => items,
-        _ => collection.GetType().GetMethod(nameof(Memory<>.ToArray))?.Invoke(collection, null) as IEnumerable ?? Array.Empty<object>(),
+            pairs.Cast<object>().Select(pair => pair.GetType().GetProperty(keys ? "Key" : "Value")?.GetValue(pair)).ToList(),
+        IEnumerable items => items as IList ?? items.Cast<object>().ToList(),
+        _ => collection.GetType().GetMethod(nameof(Memory<>.ToArray))?.Invoke(collection, null) as IList ?? Array.Empty<object>(),
     };
 
-    private static JsonTypeInfo? TypeInfoOf(Type type, JsonSerializerOptions options) =>
-        options.TryGetTypeInfo(type, out JsonTypeInfo? info) ? WithoutNullable(info) : null;
+    public static JsonTypeInfo? TypeInfoOf(Type? type, JsonSerializerOptions options) =>
+        type is not null && options.TryGetTypeInfo(type, out JsonTypeInfo? info) ? WithoutNullable(info) : null;
 
     private static IEnumerable<(Type Type, string Step)> ReferencedTypes(JsonTypeInfo typeInfo) =>
     [

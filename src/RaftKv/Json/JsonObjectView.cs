@@ -10,7 +10,8 @@ namespace RaftKv;
 /// <param name="HasUnknownType">Whether the object names a derived type that the contract lacks.</param>
 internal readonly record struct JsonObjectView(JsonElement Json, JsonTypeInfo Info, JsonTypeInfo DeclaredInfo, bool HasUnknownType)
 {
-    public string? DiscriminatorName => DeclaredInfo.PolymorphismOptions?.TypeDiscriminatorPropertyName;
+    public string? DiscriminatorName => DeclaredInfo.PolymorphismOptions is { } polymorphism
+        && polymorphism.DerivedTypes.Any(static derived => derived.TypeDiscriminator is not null) ? polymorphism.TypeDiscriminatorPropertyName : null;
 
     public IEnumerable<string> KnownNames => NamesOf(Info, DiscriminatorName);
 
@@ -51,6 +52,9 @@ internal readonly record struct JsonObjectView(JsonElement Json, JsonTypeInfo In
             return null;
         if (info.PolymorphismOptions is not { TypeDiscriminatorPropertyName: var name } polymorphism)
             return new(json, info, info, false);
+        // A classifier overrules the discriminator.
+        if (info.TypeClassifier is not null && JsonMembers.TryRead(json, info) is { } read)
+            return new(json, info.Options.GetTypeInfo(read.GetType()), info, false);
         if (!json.TryGetProperty(name, out JsonElement discriminator))
             discriminator = json.EnumerateObject().FirstOrDefault(member => DifferOnlyInCasing(member.Name, name)).Value;
         Type? derived = polymorphism.DerivedTypes.FirstOrDefault(derived => (derived.TypeDiscriminator, discriminator.ValueKind) switch

@@ -33,15 +33,11 @@ internal sealed class JsonTypeState
         Doubtful =
         [
             .. fields.Select(field => new Part(JsonMembers.PropertyNameOf(field.Name), field.GetValue, AdviceFor(field, info))),
-            // Trimming may hide the field of a property with a private setter, but keeps the property for the contract.
-            .. others.Where(HasSetter).Select(static property => new Part(JsonMembers.ClrMemberNameOf(property), property.Get!, SetterAdvice)),
+            // Trimming may hide the field of a property without a public setter, but keeps the property for the contract.
+            .. others.Where(property => HasSetter(property) || (IsAutomatic(property) && FieldOf(property, fields) is null))
+                .Select(static property => new Part(JsonMembers.ClrMemberNameOf(property), property.Get!, SetterAdvice)),
         ];
         WrittenOnly = Doubtful.Length > 0 ? others : [];
-        MayAlterValues = Restored.Any(property => IsAssignedByOwnCode(property, info.Type));
-        IsCreatable = info.Kind == JsonTypeInfoKind.Object
-            ? info.CreateObject is not null || (info.ConstructorAttributeProvider as ConstructorInfo)?.GetParameters().Length
-                == info.Properties.Count(static property => property.AssociatedParameter is { IsMemberInitializer: false })
-            : CanCreateCollection(info);
     }
 
     /// <summary>The members that are written and read.</summary>
@@ -53,12 +49,6 @@ internal sealed class JsonTypeState
     /// <summary>The members that are written but not read, if they may expose doubtful state.</summary>
     public JsonPropertyInfo[] WrittenOnly { get; }
 
-    /// <summary>Whether reading runs a handwritten setter or constructor, which may store other values than it is given.</summary>
-    public bool MayAlterValues { get; }
-
-    /// <summary>Whether the contract is known to have a usable constructor.</summary>
-    public bool IsCreatable { get; }
-
     public static JsonTypeState Of(JsonTypeInfo info) => Cache.GetValue(info, static info => new JsonTypeState(info));
 
     /// <summary>Whether the contract was generated for serialization only, so that it neither lists its members nor reads values.</summary>
@@ -67,9 +57,14 @@ internal sealed class JsonTypeState
         && info.Type.GetProperties(BindingFlags.Public | BindingFlags.Instance).Length > 0;
 
     /// <summary>Returns the fields that hold data, which excludes event handlers, lazy values and locks.</summary>
-    public static IEnumerable<FieldInfo> FieldsOf(Type type, Type? stopAtBase) => JsonMembers.GetNonIgnoredFields(type, stopAtBase).Where(
-        static field => !field.FieldType.IsAssignableTo(typeof(Delegate)) && field.FieldType.Namespace != typeof(Lock).Namespace
-            && !(field.FieldType.IsGenericType && field.FieldType.GetGenericTypeDefinition() == typeof(Lazy<>)));
+    public static IEnumerable<FieldInfo> FieldsOf(Type type, Type? stopAtBase) =>
+        JsonMembers.GetNonIgnoredFields(type, stopAtBase).Where(static field => HoldsData(field.FieldType));
+
+    /// <summary>Returns a field that a subclass adds to the declared collection type, and whose value the copy lacks.</summary>
+    public static FieldInfo? FindLostCollectionField(object value, object copy, Type declared) =>
+        JsonMembers.FindCollectionBaseType(value.GetType()) is not { } baseType || baseType == value.GetType() ? null
+        : FieldsOf(value.GetType(), baseType.IsAssignableFrom(declared) && declared.IsClass ? declared : baseType).FirstOrDefault(field =>
+            !Equals(field.GetValue(value), copy.GetType() == value.GetType() ? field.GetValue(copy) : DefaultOf(field.FieldType)));
 
     public static object? DefaultOf(Type type) =>
         type.IsValueType && Nullable.GetUnderlyingType(type) is null ? RuntimeHelpers.GetUninitializedObject(type) : null;
@@ -78,32 +73,24 @@ internal sealed class JsonTypeState
 
     public static bool HasSetter(JsonPropertyInfo property) => property.AttributeProvider is PropertyInfo { SetMethod: not null };
 
+    private static bool HoldsData(Type type) => !type.IsAssignableTo(typeof(Delegate)) && type.Namespace != typeof(Lock).Namespace
+        && !(type.IsGenericType && type.GetGenericTypeDefinition() == typeof(Lazy<>));
+
+    private static bool IsAutomatic(JsonPropertyInfo property) => HoldsData(property.PropertyType)
+        && (property.AttributeProvider as PropertyInfo)?.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) == true;
+
     private static bool IsRestored(JsonPropertyInfo property, JsonTypeInfo info)
     {
         bool isReadOnlyIgnored = property.AttributeProvider is FieldInfo ? info.Options.IgnoreReadOnlyFields : info.Options.IgnoreReadOnlyProperties;
         if (property.Get is null || (property.Set is null && isReadOnlyIgnored))
             return false;
-        bool isAssigned = property.Set is not null || property.AssociatedParameter is not null;
-        if (!JsonMembers.IsPopulatedInPlace(property, info) || info.CreateObject is null
-            || JsonMembers.TypeInfoOf(property) is not { Kind: not JsonTypeInfoKind.None })
-            return isAssigned;
-        // Populating adds to what a new instance has, so items that it starts with would be doubled.
-        return property.Get(info.CreateObject()) switch
-        {
-            null => isAssigned,
-            IList { Count: 0, IsFixedSize: false } or IDictionary { Count: 0, IsFixedSize: false } => !property.PropertyType.IsInterface,
-            _ => false,
-        };
+        // Where the options prefer populating, it skips computed and immutable properties in silence.
+        return property.Set is not null || property.AssociatedParameter is not null || (JsonMembers.IsPopulatedInPlace(property, info)
+            && JsonMembers.TypeInfoOf(property) is { Kind: not JsonTypeInfoKind.None, Type.IsInterface: false } && info.CreateObject is { } create
+            && property.Get(create()) is IList { Count: 0, IsFixedSize: false } or IDictionary { Count: 0, IsFixedSize: false });
     }
 
-    // A record's constructor is trusted, because a copy for each record would double the cost of most writes.
-    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "A record whose method was trimmed is merely copied.")]
-    private static bool IsAssignedByOwnCode(JsonPropertyInfo property, Type type) => !IsOfFramework(type)
-        && (property.AssociatedParameter is { IsMemberInitializer: false }
-            ? type.GetMethod("PrintMembers", BindingFlags.Instance | BindingFlags.NonPublic) is null
-            : property.AttributeProvider is PropertyInfo { SetMethod: { } setter } && !setter.IsDefined(typeof(CompilerGeneratedAttribute)));
-
-    private static bool IsOneWay(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.GetCustomAttribute<JsonIgnoreAttribute>()
+    public static bool IsOneWay(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.GetCustomAttribute<JsonIgnoreAttribute>()
         is { Condition: JsonIgnoreCondition.WhenReading or JsonIgnoreCondition.WhenWriting };
 
     // The member itself, or the field that the compiler has made for it, or else a private field that is named after it.
@@ -130,20 +117,6 @@ internal sealed class JsonTypeState
             return "is populated in place, and would be read with other contents. Give it a public setter, and remove Populate.";
         return property is not null ? SetterAdvice
             : $"is not restored by JSON. Expose it as a public property with a setter or a constructor parameter. {IgnoreAdvice}";
-    }
-
-    // The metadata does not tell, because converters create most collections.
-    private static bool CanCreateCollection(JsonTypeInfo info)
-    {
-        try
-        {
-            JsonSerializer.Deserialize(info.Kind == JsonTypeInfoKind.Dictionary ? "{}"u8 : "[]"u8, info);
-            return true;
-        }
-        catch (NotSupportedException)
-        {
-            return false;
-        }
     }
 
     /// <summary>A field or property, with what to say if it is lost.</summary>

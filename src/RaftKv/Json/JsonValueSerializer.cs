@@ -13,7 +13,7 @@ internal static class JsonValueSerializer
     public static byte[] Serialize<T>(T value, JsonTypeInfo<T> type)
     {
         byte[] json = JsonSerializer.SerializeToUtf8Bytes(value, type);
-        return JsonLossCheck.Find(value, type, json) is { } loss
+        return JsonLossCheck.Find(value, type, () => JsonValueDeserializer.Deserialize(json, type, out _)) is { } loss
             ? throw new ArgumentException($"The value was refused, because it would not be read back as it is: {loss}", loss.Cause)
             : json;
     }
@@ -28,11 +28,15 @@ internal static class JsonValueSerializer
     public static byte[] SerializeUpdate<T>(KeyValue? previous, bool mayHaveUnknownMembers, T value, JsonTypeInfo<T> type)
     {
         byte[] json = Serialize(value, type);
-        if (previous is null || !(mayHaveUnknownMembers || MayReadIncompletely.GetValue(type, HasWrittenOnlyMembers).Value))
+        if (previous is null || !(mayHaveUnknownMembers || MayReadIncompletely.GetValue(type, MaySkipUnnoticed).Value))
             return json;
         try
         {
-            return UnknownMemberMerger.Merge(JsonValueDeserializer.SkipByteOrderMark(previous.Value), json, value, type);
+            byte[] merged = UnknownMemberMerger.Merge(JsonValueDeserializer.SkipByteOrderMark(previous.Value), json, value, type);
+            return merged != json
+                && JsonLossCheck.Find(value, type, () => JsonValueDeserializer.Deserialize(merged, type, out _), isMerged: true) is { } loss
+                ? throw new JsonException($"with the stored members that this build does not know, {loss} To discard them, use a plain put.")
+                : merged;
         }
         catch (JsonException error)
         {
@@ -40,6 +44,8 @@ internal static class JsonValueSerializer
         }
     }
 
-    private static StrongBox<bool> HasWrittenOnlyMembers(JsonTypeInfo type) => new(JsonMembers.ReachableTypes([JsonMembers.WithoutNullable(type)])
-        .Any(static part => part.Info.Kind == JsonTypeInfoKind.Object && JsonTypeState.Of(part.Info).WrittenOnly.Length > 0));
+    // Reading does not notice that it skips a member which is only written, or a discriminator beside a classifier.
+    private static StrongBox<bool> MaySkipUnnoticed(JsonTypeInfo type) => new(JsonMembers.ReachableTypes([JsonMembers.WithoutNullable(type)])
+        .Any(static part => part.Info is { Kind: JsonTypeInfoKind.Object } info
+            && (info.TypeClassifier is not null || JsonTypeState.Of(info).WrittenOnly.Length > 0)));
 }

@@ -274,18 +274,7 @@ internal sealed class UnknownMemberMerger
             json.ValueKind == other.Json.ValueKind && View?.Info == other.View?.Info && (Id is null || other.Id is null || Id == other.Id);
 
         /// <summary>The JSON that an application writes if it reads this part and changes nothing.</summary>
-        public JsonElement AsRead()
-        {
-            try
-            {
-                return JsonSerializer.SerializeToElement(json.Deserialize(Info), Info);
-            }
-            catch (Exception error) when (error is JsonException or NotSupportedException)
-            {
-                // A transaction may read a key as text or as another type.
-                return json;
-            }
-        }
+        public JsonElement AsRead() => JsonMembers.TryRead(json, Info) is { } read ? JsonSerializer.SerializeToElement(read, Info) : json;
 
         private static bool IsId(JsonPropertyInfo property) => JsonMembers.ClrMemberNameOf(property).Equals("Id", StringComparison.OrdinalIgnoreCase);
     }

@@ -38,6 +38,18 @@ public sealed partial class ObjectJsonTests
     }
 
     [Fact]
+    public async Task A_command_that_would_be_applied_with_other_values_is_not_sent()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Lamp> lamp = member.Store.OpenObject<Lamp, Types>("lamp");
+
+        ArgumentException refusal = await Assert.ThrowsAsync<ArgumentException>(async () => await lamp.ExecuteAsync(new Brighten(1)));
+
+        Assert.Matches(@"not sent: Brighten\.Level .*constructor", refusal.Message);
+        Assert.Null(await lamp.QueryAsync(state => state.Mode));
+    }
+
+    [Fact]
     public void A_default_that_release_0_1_omitted_is_not_read_as_the_initializer_of_an_init_property()
     {
         JsonCodec<Retry> codec = new(ObjectJsonContract<Retry>.Of(typeof(OmittingTypes)));
@@ -286,9 +298,16 @@ public sealed partial class ObjectJsonTests
         public void Apply(Lamp state) => state.Mode = Mode;
     }
 
+    internal sealed record Brighten(int Level) : ICommand<Lamp>
+    {
+        public int Level { get; } = Level * 2;
+
+        public void Apply(Lamp state) => state.Mode = new Dimmed(Level);
+    }
+
     [JsonSerializable(typeof(Ballot)), JsonSerializable(typeof(Choose)), JsonSerializable(typeof(Lamp)), JsonSerializable(typeof(Turn))]
     [JsonSerializable(typeof(Names)), JsonSerializable(typeof(Greet)), JsonSerializable(typeof(Stock)), JsonSerializable(typeof(Entangle))]
     [JsonSerializable(typeof(Leaky)), JsonSerializable(typeof(Touch)), JsonSerializable(typeof(Sound)), JsonSerializable(typeof(Fill))]
-    [JsonSerializable(typeof(Spoil))]
+    [JsonSerializable(typeof(Spoil)), JsonSerializable(typeof(Brighten))]
     internal sealed partial class Types : JsonSerializerContext;
 }
