@@ -71,21 +71,18 @@ public sealed class MixedQueueTests
     });
 
     [Fact, External]
-    public Task A_consumer_of_the_last_release_leaves_groups_alone_and_drains_the_other_items() => RunAsync(async (store, old) =>
+    public Task Consumers_of_both_releases_take_the_items_of_a_group_in_order_and_one_at_a_time() => RunAsync(async (store, old) =>
     {
-        Operation late = await store.Queues.PrepareEnqueueAsync(Name, "late"u8.ToArray());
-        await store.Queues.EnqueueAsync(Name, "first"u8.ToArray(), "group");
-        await store.Queues.EnqueueAsync(Name, "second"u8.ToArray(), "group");
-        // The second item gets an index, which the old consumer must delete with it.
-        await store.TransactAsync(Transaction.Always(await store.Queues.PrepareEnqueueAsync(Name, "early"u8.ToArray()), late));
+        for (int number = 0; number < 6; number++)
+            await store.Queues.EnqueueAsync(Name, Encoding.UTF8.GetBytes($"{number}"), "group");
 
-        await CompleteAsync(old, "late");
-        await CompleteAsync(old, "early");
-        foreach (string expected in (string[])["first", "second"])
+        for (int number = 0; number < 6; number += 2)
         {
-            Assert.Null(await old("take"));
+            Assert.Equal($"{number}", await old("take"));
+            Assert.Null(await store.Queues.TakeAsync(Name, Twice));
+            await old("complete");
             QueueItem item = (await store.Queues.TakeAsync(Name, Twice))!;
-            Assert.Equal((expected, null), (item.ValueText, await old("take")));
+            Assert.Equal(($"{number + 1}", null), (item.ValueText, await old("take")));
             await item.CompleteAsync();
         }
         Assert.Equal(0, await store.CountAsync(KeyRange.Prefix($"{Name}/")));
