@@ -76,8 +76,8 @@ public sealed class EtcdApiOptions
 
     /// <summary>Whether every client that reaches the API may read and change the store until <c>auth enable</c>.</summary>
     /// <value>
-    /// Default false: an address other than loopback or a Unix socket serves only probes and metrics, unless the client has a certificate or satisfies
-    /// <see cref="AccessPolicy"/>. Set it only if something else, such as a service mesh, keeps other clients away.
+    /// Default false: an address other than loopback or a Unix socket serves only probes and metrics, unless the client has a certificate or
+    /// satisfies <see cref="AccessPolicy"/>. Set it only if something else, such as a service mesh, keeps other clients away.
     /// </value>
     public bool AllowsAnonymousClients { get; set; }
 

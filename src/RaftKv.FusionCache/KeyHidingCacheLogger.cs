@@ -7,7 +7,7 @@ namespace RaftKv.Caching;
 /// <summary>
 /// Keeps cache keys and tags, which often contain session IDs, out of the default log. FusionCache logs every call with its key at Information.
 /// </summary>
-internal sealed class KeyHidingCacheLogger(ILogger inner) : ILogger<FusionCache>
+internal sealed class KeyHidingCacheLogger(GuardedLogger<FusionCache> inner) : ILogger<FusionCache>
 {
     private const string TemplateField = "{OriginalFormat}";
 

@@ -52,7 +52,8 @@ public sealed class ImportFormatTests
         {
             (_, string export) = await Programs.RunAsync(
                 "etcdctl", "",
-                [$"--endpoints={source.Variables["RAFTKV_ENDPOINTS"]}", "--command-timeout=60s", "get", "", "--prefix", "-w", "json", .. exportFlags]);
+                [$"--endpoints={source.Variables["RAFTKV_ENDPOINTS"]}", "--command-timeout=60s", "get", "", "--prefix", "-w", "json",
+                    .. exportFlags]);
             return await target.RunAsync(exitCode, ["import", target.WriteFile(export), .. importFlags]);
         }
     }

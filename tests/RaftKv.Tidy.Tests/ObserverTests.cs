@@ -9,7 +9,7 @@ public sealed partial class ObserverTests
     private static readonly string[] Exempt =
     [
         "src/RaftKv.Node/Observers/", "src/RaftKv.Node/Telemetry/TaggedMeter.cs", "src/RaftKv.Cli/Logs/LibraryLoggerProvider.cs",
-        "src/RaftKv.Testing/World/ApplicationFaults.cs",
+        "src/RaftKv.Testing/World/ApplicationFaults.cs", "src/RaftKv.FusionCache/KeyHidingCacheLogger.cs",
     ];
 
     // Each of these passes its logger to GuardedLogger.Wrap.

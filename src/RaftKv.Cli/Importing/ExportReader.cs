@@ -55,7 +55,7 @@ internal sealed class ExportReader
             if (!_format.IsOuterField(field))
             {
                 throw new InvalidDataException(
-                    $"The input has the unexpected field \"{field}\" around its entries. {ExportFormat.SuggestFlagFor(field) ?? Advice}");
+                    $"The input has the unexpected field \"{field}\" around its entries. {Advice} {ExportFormat.SuggestFlagFor(field)}".TrimEnd());
             }
             _json.SkipToken();
             if (field == _format.ListField)

@@ -108,7 +108,7 @@ public sealed class SalvageTests : IDisposable
         await using EmbeddedApi api = await EmbeddedApi.StartAsync(
             static options => options.AllowsAnonymousClients = true,
             builder => builder.Services.PostConfigure<RaftKvOptions>(
-                options => (options.InMemory, options.DataDirectory, options.ClusterId) = (false, restored, "new")));
+                options => (options.InMemory, options.Storage, options.DataDirectory, options.ClusterId) = (false, null, restored, "new")));
 
         Assert.Contains(losesLog ? "salvage" : "revision", (await HttpCall.PostAsync(api.PublicPort, "kv/put", Put)).Body, StringComparison.Ordinal);
         Assert.Equal(losesLog, (await HttpCall.PostAsync(api.PublicPort, decision, "{}")).Status == HttpStatusCode.Forbidden);
