@@ -47,6 +47,8 @@ public static class WebConsoleExtensions
         ConsoleEventAndChartPoller poller = new(store, time);
         lifetime.ApplicationStarted.Register(() => poller.Start(lifetime.ApplicationStopping));
         lifetime.ApplicationStopping.Register(poller.Dispose);
+        FreshnessMonitor freshness = new(store, time);
+        lifetime.ApplicationStarted.Register(() => Task.Run(() => freshness.RunAsync(lifetime.ApplicationStopping)));
 
         RouteGroupBuilder consoleRoutes = endpoints.MapGroup(pattern);
         string[] confidentialPrefixes =
@@ -64,7 +66,7 @@ public static class WebConsoleExtensions
         StaticFileEndpoints.Map(consoleRoutes);
         JobAndQueueAdminHandler adminHandler = new(store, time, guard.WorkPrefix);
         new StatusEndpoint(
-            store, poller, new ClusterDiagnosisCache(store, new StuckWorkDetector(adminHandler, time), time), guard).Map(consoleRoutes);
+            store, poller, freshness, new ClusterDiagnosisCache(store, new StuckWorkDetector(adminHandler, time), time), guard).Map(consoleRoutes);
         new KeyEndpoints(store, guard).Map(consoleRoutes);
         new WatchEndpoint(store, guard, time, lifetime.ApplicationStopping).Map(consoleRoutes);
         new LeaseEndpoint(store, guard).Map(consoleRoutes);

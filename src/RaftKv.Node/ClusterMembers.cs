@@ -113,7 +113,8 @@ public sealed class ClusterMembers
             IsActive = isSelfLeading ? true : peer?.Active,
             Match = match,
             Formats = member == status.Self ? status.Formats : peer?.Formats,
-            Lag = match is { } matchIndex ? Math.Max(0, status.Last.Index.Value - matchIndex.Value) : null,
+            // A new leader starts every match index at zero, so that value says nothing about the member's log.
+            Lag = match is { Value: > 0 } matchIndex ? Math.Max(0, status.Last.Index.Value - matchIndex.Value) : null,
         };
     }
 }

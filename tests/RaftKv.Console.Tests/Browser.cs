@@ -33,6 +33,14 @@ internal sealed class Browser(IPlaywright playwright, IBrowser browser) : IAsync
         return page;
     }
 
+    /// <summary>A window whose tabs share their connections. Disposing of it closes them.</summary>
+    public async Task<IBrowserContext> NewWindowAsync()
+    {
+        IBrowserContext window = await browser.NewContextAsync(new() { ViewportSize = new() { Width = 1200, Height = 800 }, Locale = "en-GB" });
+        window.SetDefaultTimeout(WaitLimitMs);
+        return window;
+    }
+
     public static Task<double> NarrowestWidthAsync(ILocator elements) =>
         elements.EvaluateAllAsync<double>("all => Math.min(...all.map(one => one.getBoundingClientRect().width))");
 

@@ -134,7 +134,7 @@ public sealed class LockPageTests
     }
 
     // Writes the key that a client of the etcd API would.
-    private static async Task AddClientAsync(KeyValueStore store, string name)
+    internal static async Task AddClientAsync(KeyValueStore store, string name)
     {
         long lease = (await store.Leases.GrantAsync(Hour)).Id;
         await store.PutAsync($"{name}/{lease:x}", "", new PutOptions { Lease = lease });

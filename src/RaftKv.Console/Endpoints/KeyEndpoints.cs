@@ -143,18 +143,22 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
         Operation operation = editRequest.Text is { } text
             ? Operation.Put(key, Encoding.UTF8.GetBytes(text), new PutOptions { KeepsLease = editRequest.Revision != 0 })
             : Operation.Delete(range);
+        // Revision 0 would let the deletion of a missing key succeed.
+        Compare[] conditions = editRequest.Deletes
+            ? [Compare.ModRevision(range).Equal(editRequest.Revision), Compare.Version(range).Greater(0)]
+            : [Compare.ModRevision(range).Equal(editRequest.Revision)];
         TransactionResult result = await store.TransactAsync(
-            Transaction.When(Compare.ModRevision(range).Equal(editRequest.Revision)).Then(operation), context.RequestAborted).ConfigureAwait(false);
+            Transaction.When(conditions).Then(operation).Else(Operation.Range(range, new RangeOptions { KeysOnly = true })),
+            context.RequestAborted).ConfigureAwait(false);
         if (result.Succeeded)
         {
-            SuccessResponse response = new(editRequest.Text is null ? "The key was deleted." : "The value was saved.", result.Revision);
+            SuccessResponse response = new(editRequest.Deletes ? "The key was deleted." : "The value was saved.", result.Revision);
             await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.SuccessResponse).ConfigureAwait(false);
             return;
         }
-        await ConsoleRequestGuard.SendErrorAsync(
-            context, StatusCodes.Status409Conflict,
-            editRequest.Revision == 0
-                ? "The key already exists. Nothing was written."
-                : "The key was changed or deleted after you opened it. Nothing was written.").ConfigureAwait(false);
+        string reason = result.Results[0] is RangeResult { Count: 0 } ? "The key does not exist. It has expired, or was deleted."
+            : editRequest.Revision == 0 ? "The key already exists."
+            : "The key was changed after you opened it.";
+        await ConsoleRequestGuard.SendErrorAsync(context, StatusCodes.Status409Conflict, $"{reason} Nothing was written.").ConfigureAwait(false);
     }
 }

@@ -7,7 +7,7 @@ using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole.Endpoints;
 
-/// <summary>Lists a page of leases with their keys.</summary>
+/// <summary>Lists a page of leases with their keys, or the lease with a given ID.</summary>
 internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard guard)
 {
     private const int LeasesPerPage = 20;
@@ -20,7 +20,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         ulong afterId = ulong.TryParse(context.Request.Query["after"], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong given)
             ? given
             : 0;
-        IReadOnlyList<long> allIds = await store.Leases.ListAsync(context.RequestAborted).ConfigureAwait(false);
+        IReadOnlyList<long> allIds = await ListIdsAsync(context.Request.Query["id"].ToString().Trim(), context.RequestAborted).ConfigureAwait(false);
         long[] ids = [.. allIds.Where(id => unchecked((ulong)id) > afterId).Take(LeasesPerPage + 1)];
         ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         Dictionary<long, (LeaseOwnerDto Owner, LeaseUse Use)> owners =
@@ -34,6 +34,16 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
             Next = ids.Length > LeasesPerPage ? LeaseDto.FormatId(ids[LeasesPerPage - 1]) : null,
         };
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.LeasesResponse).ConfigureAwait(false);
+    }
+
+    private async Task<IReadOnlyList<long>> ListIdsAsync(string wantedId, CancellationToken cancellationToken)
+    {
+        if (wantedId.Length == 0)
+            return await store.Leases.ListAsync(cancellationToken).ConfigureAwait(false);
+        string digits = wantedId.StartsWith("0x", StringComparison.OrdinalIgnoreCase) ? wantedId[2..] : wantedId;
+        if (!long.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out long id))
+            throw new FormatException($"'{wantedId}' is not a lease ID. Enter up to 16 hexadecimal digits.");
+        return await store.Leases.GetAsync(id, withKeys: false, cancellationToken).ConfigureAwait(false) is null ? [] : [id];
     }
 
     private static LeaseDto ToLeaseDto(LeaseStatus lease, ConfidentialKeyRanges hiddenKeys, LeaseOwnerDto? leaseOwner) => new()

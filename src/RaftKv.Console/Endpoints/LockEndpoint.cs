@@ -1,5 +1,5 @@
 using System.Buffers.Text;
-using System.Text;
+using System.Globalization;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
@@ -17,31 +17,58 @@ internal sealed class LockEndpoint(KeyValueStore store, ConsoleRequestGuard guar
     private const int ListedContendersMax = 20;
     private const int ValuePreviewBytes = 160;
 
-    public void Map(RouteGroupBuilder console) => console.MapGet("api/locks", guard.WrapReadHandler(ListAsync));
+    public void Map(RouteGroupBuilder console)
+    {
+        console.MapGet("api/locks", guard.WrapReadHandler(ListAsync));
+        console.MapGet("api/lock", guard.WrapReadHandler(ListContendersAsync));
+    }
 
     private async Task ListAsync(HttpContext context)
     {
-        ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         (byte[] afterName, byte[] searchText) =
             (KeyEndpoints.ReadQueryBytes(context.Request, "after"), KeyEndpoints.ReadQueryBytes(context.Request, "find"));
-        // A job's replicas and partitions have keys like those of a lock. Their own pages show them.
-        (byte[] jobPrefix, byte[] partitionPrefix) = (KeyRange.ToUtf8(guard.WorkPrefix.Jobs), KeyRange.ToUtf8(guard.WorkPrefix.Partitions));
-        // Without the barrier, a member that is cut off would name a former holder.
-        await store.ReadBarrierAsync(context.RequestAborted).ConfigureAwait(false);
-        List<ScannedWaitQueue> found = store.ScanLocalWaitQueues(
-            afterName, searchText, LocksPerPage + 1,
-            key => !key.Span.StartsWith(jobPrefix) && !key.Span.StartsWith(partitionPrefix) && !hiddenKeys.Contains(key));
-        List<ScannedWaitQueue> page = [.. found.Take(LocksPerPage)];
-        Dictionary<long, (LeaseOwnerDto Owner, LeaseUse Use)> owners = await LeaseOwners.FindAsync(
-            store, page.SelectMany(static waitQueue => waitQueue.Contenders.Take(ListedContendersMax)).Select(static pair => pair.Lease),
-            context.RequestAborted).ConfigureAwait(false);
+        List<ScannedWaitQueue> found = await ScanAsync(context, afterName, searchText, LocksPerPage + 1, static _ => true).ConfigureAwait(false);
         LocksResponse response = new(
-            [.. page.Select(waitQueue => Describe(waitQueue, owners))],
+            await DescribeAsync([.. found.Take(LocksPerPage)], from: 0, context.RequestAborted).ConfigureAwait(false),
             found.Count > LocksPerPage ? Base64Url.EncodeToString(found[LocksPerPage - 1].Name.Span) : null);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.LocksResponse).ConfigureAwait(false);
     }
 
-    private static WaitQueueDto Describe(ScannedWaitQueue waitQueue, Dictionary<long, (LeaseOwnerDto Owner, LeaseUse Use)> owners)
+    private async Task ListContendersAsync(HttpContext context)
+    {
+        byte[] name = KeyEndpoints.ReadQueryBytes(context.Request, "name");
+        int from = int.TryParse(context.Request.Query["from"], NumberStyles.None, CultureInfo.InvariantCulture, out int given) ? given : 0;
+        List<ScannedWaitQueue> found = await ScanAsync(
+            context, afterName: [], name, namesMax: 1, key => key.Span.LastIndexOf((byte)'/') == name.Length).ConfigureAwait(false);
+        WaitQueueDto? waitQueue = (await DescribeAsync(found, from, context.RequestAborted).ConfigureAwait(false)).SingleOrDefault();
+        LockResponse response = new(waitQueue, from, waitQueue?.ContenderCount - from > ListedContendersMax ? from + ListedContendersMax : null);
+        await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.LockResponse).ConfigureAwait(false);
+    }
+
+    private async Task<List<ScannedWaitQueue>> ScanAsync(
+        HttpContext context, byte[] afterName, byte[] searchText, int namesMax, Func<ReadOnlyMemory<byte>, bool> isWanted)
+    {
+        ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
+        // A job's replicas and partitions have keys like those of a lock. Their own pages show them.
+        (byte[] jobPrefix, byte[] partitionPrefix) = (KeyRange.ToUtf8(guard.WorkPrefix.Jobs), KeyRange.ToUtf8(guard.WorkPrefix.Partitions));
+        // Without the barrier, a member that is cut off would name a former holder.
+        await store.ReadBarrierAsync(context.RequestAborted).ConfigureAwait(false);
+        return store.ScanLocalWaitQueues(
+            afterName, searchText, namesMax,
+            key => isWanted(key) && !key.Span.StartsWith(jobPrefix) && !key.Span.StartsWith(partitionPrefix) && !hiddenKeys.Contains(key));
+    }
+
+    private async Task<WaitQueueDto[]> DescribeAsync(List<ScannedWaitQueue> waitQueues, int from, CancellationToken cancellationToken)
+    {
+        // The oldest contenders are always included, so that all pages of a lock report the same kind.
+        IEnumerable<KeyValue> contenders = waitQueues.SelectMany(
+            waitQueue => waitQueue.Contenders.Take(ListedContendersMax).Concat(waitQueue.Contenders.Skip(from).Take(ListedContendersMax)));
+        Dictionary<long, (LeaseOwnerDto Owner, LeaseUse Use)> owners =
+            await LeaseOwners.FindAsync(store, contenders.Select(static pair => pair.Lease), cancellationToken).ConfigureAwait(false);
+        return [.. waitQueues.Select(waitQueue => Describe(waitQueue, from, owners))];
+    }
+
+    private static WaitQueueDto Describe(ScannedWaitQueue waitQueue, int from, Dictionary<long, (LeaseOwnerDto Owner, LeaseUse Use)> owners)
     {
         IReadOnlyList<KeyValue> contenders = waitQueue.Contenders;
         (string? Kind, int Slots) KindOf(KeyValue pair) =>
@@ -69,7 +96,7 @@ internal sealed class LockEndpoint(KeyValueStore store, ConsoleRequestGuard guar
             HolderCount = holderCount,
             Contenders =
             [
-                .. contenders.Take(ListedContendersMax).Select(pair => new LockContenderDto(
+                .. contenders.Skip(from).Take(ListedContendersMax).Select(pair => new LockContenderDto(
                     BytesPreviewDto.OfValue(pair.Value.Span, ValuePreviewBytes), LeaseDto.FormatId(pair.Lease), pair.CreateRevision,
                     owners.GetValueOrDefault(pair.Lease).Owner)),
             ],

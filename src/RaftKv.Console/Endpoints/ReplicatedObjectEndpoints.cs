@@ -48,7 +48,8 @@ internal sealed class ReplicatedObjectEndpoints(KeyValueStore store, ConsoleRequ
                         Fault = RedactUnlessPermitted(replica.Facts.Fault),
                     })),
         ];
-        ObjectsResponse response = new(replicas, ReplicatedObjectChecks.CountUnlistedReplicas(facts), mayRead);
+        string[] unreachableMembers = [.. facts.Members.Where(member => facts.FactsOf(member.Id) is null).Select(static member => member.Name)];
+        ObjectsResponse response = new(replicas, ReplicatedObjectChecks.CountUnlistedReplicas(facts), mayRead, unreachableMembers);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.ObjectsResponse).ConfigureAwait(false);
     }
 

@@ -12,7 +12,8 @@ namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>The cluster overview. It comes from this member's state and the other members' reports, so it works without a leader.</summary>
 internal sealed class StatusEndpoint(
-    KeyValueStore store, ConsoleEventAndChartPoller poller, ClusterDiagnosisCache diagnosisCache, ConsoleRequestGuard guard)
+    KeyValueStore store, ConsoleEventAndChartPoller poller, FreshnessMonitor freshness, ClusterDiagnosisCache diagnosisCache,
+    ConsoleRequestGuard guard)
 {
     public void Map(RouteGroupBuilder console) => console.MapGet("api/status", guard.WrapReadHandler(SendStatusAsync));
 
@@ -48,6 +49,7 @@ internal sealed class StatusEndpoint(
             Activity = status.Conflict
                 ?? (status.Health is { IsDegraded: true } health ? health.Activity : status.Fault is null ? status.NotReadyReason : null),
             MayWrite = mayWrite,
+            Freshness = freshness.Describe(status),
             Members = [.. store.Members.List().Select(member => ToDto(MemberEntry.Of(member), status, diagnosis.Facts))],
             Alarms = [.. store.Alarms.Current.Select(poller.EventRecorder.DescribeAlarm)],
             Findings = diagnosis.Findings,

@@ -1,33 +1,48 @@
 // Requests to the application, confirmation dialogs for irreversible actions, and result notices.
+import { noteRead } from "./freshness.js";
 
+const doubt = " The change may still have been applied. Check before you retry.";
 let hiding = 0;
 
-async function answerOf(response) {
+// Signing in elsewhere keeps what is typed on this page.
+function causeOf({ type, status }) {
+    if (type === "opaqueredirect" || status === 401)
+        return "Your session has ended. Sign in again in another tab, and this page continues.";
+    return status === 403 ? "You have no permission to use this console." : `The application responded with status ${status}.`;
+}
+
+async function answerOf(response, isWrite) {
     const answer = await response.json().catch(() => null);
     if (response.ok && answer !== null)
         return answer;
-    const reason = answer?.error ?? (response.redirected || response.status === 401
-        ? "You are not signed in. Sign in to the application and reload the page."
-        : `The application responded with status ${response.status}.`);
-    const doubt = answer?.mayHaveHappened ? " The change may still have been applied. Check before you retry." : "";
-    throw Object.assign(new Error(reason + doubt), { mayBeForced: answer?.mayBeForced });
+    const mayHaveHappened = answer?.error ? answer.mayHaveHappened : isWrite && (response.ok || response.status >= 500);
+    const failure = new Error((answer?.error ?? causeOf(response)) + (mayHaveHappened ? doubt : ""));
+    // A refusal is the console's own answer to this request, as opposed to an outage or the end of the session.
+    const isRefusal = answer?.error !== undefined && response.status < 500;
+    throw Object.assign(failure, { status: response.status, isRefusal, mayBeForced: answer?.mayBeForced });
 }
 
 async function call(path, options) {
+    const isWrite = options.method === "POST";
     let response;
     try {
-        response = await fetch(`api/${path}`, options);
+        // Following a redirect to the login page of another site would fail like an outage.
+        response = await fetch(`api/${path}`, { ...options, redirect: "manual" });
     } catch (failed) {
         if (failed.name === "AbortError")
             throw failed;
-        throw new Error("The application is not responding.");
+        throw new Error(`The application is not responding.${isWrite ? doubt : ""}`);
     }
-    return answerOf(response);
+    return answerOf(response, isWrite);
 }
 
-export function read(path, parameters = {}, signal = undefined) {
+export const readStatus = signal => call("status", { signal });
+
+export async function read(path, parameters = {}, signal = undefined) {
     const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value !== null && value !== undefined && value !== ""));
-    return call(`${path}?${query}`, { signal });
+    const answer = await call(`${path}?${query}`, { signal });
+    noteRead();
+    return answer;
 }
 
 export function write(path, order) {

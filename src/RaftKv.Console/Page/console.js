@@ -1,15 +1,20 @@
 import { jobsView } from "./jobs.js";
-import { keyView, keysView } from "./keys.js";
+import { keyView } from "./key.js";
+import { keysView } from "./keys.js";
 import { leasesView } from "./leases.js";
 import { membersView } from "./members.js";
 import { objectsView } from "./objects.js";
 import { partitionsView } from "./partitions.js";
 import { queuesView } from "./queues.js";
-import { read } from "./calls.js";
+import { readStatus } from "./calls.js";
+import { forgetReads, isKnownStale, markFreshness, noteFailure, noteStatus } from "./freshness.js";
 import { leaderOf, stateOf } from "./summary.js";
 
-// Each view renders into the main element. It may return update(status) and end() callbacks.
-const views = {
+// Each view renders into the main element. It may return these callbacks:
+// - update(status) runs every second. A view without it is rebuilt when its data stops being stale, unless it has catchUp().
+// - hasUnsavedText() prevents a rebuild.
+// - end() runs when the view is left.
+export const views = {
     members: membersView, keys: keysView, key: keyView, leases: leasesView, objects: objectsView, jobs: jobsView, partitions: partitionsView,
     queues: queuesView,
 };
@@ -17,6 +22,7 @@ const views = {
 const period = 1000;
 let view = null;
 let status = null;
+let builtWith = null;
 
 function show() {
     const [path, query] = (location.hash || "#/members").split("?");
@@ -24,6 +30,8 @@ function show() {
     const main = document.getElementById("main");
     view?.end?.();
     main.replaceChildren();
+    forgetReads();
+    builtWith = status;
     const chosen = Object.hasOwn(views, name) ? name : "members";
     view = views[chosen](main, argument ?? "", status, id, new URLSearchParams(query));
     for (const link of document.querySelectorAll("nav a")) {
@@ -53,26 +61,27 @@ function describe(newest) {
         stateOf(newest));
 }
 
-// The last known status stays on the page, but is marked as stale.
-function markStale(isStale) {
-    document.body.classList.toggle("stale", isStale);
-    document.getElementById("stale").hidden = !isStale;
+function refresh(hasRecovered) {
+    // Views depend on the user's permission to write.
+    const needsRebuild = builtWith?.mayWrite !== status.mayWrite || (hasRecovered && !view.update && !view.catchUp);
+    if (needsRebuild && !view?.hasUnsavedText?.())
+        show();
+    else if (hasRecovered)
+        view.catchUp?.();
+    view.update?.(status);
 }
 
 async function follow() {
     if (!document.hidden) {
         try {
-            const before = status;
-            status = await read("status", {}, AbortSignal.timeout(10 * period));
+            status = await readStatus(AbortSignal.timeout(10 * period));
+            const wasStale = isKnownStale();
+            noteStatus(status.freshness);
             describe(status);
-            markStale(false);
-            // Views depend on the user's permission to write, so rebuild the view when that changes.
-            if (before?.mayWrite !== status.mayWrite)
-                show();
-            view.update?.(status);
+            refresh(wasStale && !isKnownStale());
         } catch (failed) {
-            tellHealth(failed.name === "TimeoutError" ? "The application is not responding." : failed.message, "bad");
-            markStale(status !== null);
+            tellHealth("Status unknown", "bad");
+            noteFailure(failed.message);
             if (view === null)
                 show();
         }
@@ -80,6 +89,8 @@ async function follow() {
     setTimeout(follow, period);
 }
 
+// The age also grows while a request hangs.
+setInterval(markFreshness, period);
 addEventListener("hashchange", () => {
     show();
     document.getElementById("main").focus();

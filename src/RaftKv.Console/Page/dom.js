@@ -43,6 +43,8 @@ export function keyLink(key) {
     return element("a", { href: `#/key/${key.id}` }, data(key));
 }
 
+export const leaseLink = id => element("a", { href: `#/leases?lease=${id}` }, `Lease ${id}`);
+
 export function size(bytes) {
     if (bytes === undefined || bytes === null)
         return "";
@@ -88,3 +90,5 @@ export const idOf = text => {
         bytes += String.fromCharCode(one);
     return btoa(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 };
+
+export const textOf = id => new TextDecoder().decode(Uint8Array.from(atob(id.replaceAll("-", "+").replaceAll("_", "/")), one => one.charCodeAt(0)));

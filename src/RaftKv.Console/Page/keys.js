@@ -1,5 +1,6 @@
-import { button, count, data, element, idOf, keyLink, row, table } from "./dom.js";
-import { carryOut, confirm, read, tell, write } from "./calls.js";
+import { button, count, data, element, keyLink, row, table } from "./dom.js";
+import { read } from "./calls.js";
+import { eitherText } from "./freshness.js";
 
 const columns = ["Key", "Value", "Version", "Revision"];
 const changesMax = 100;
@@ -28,6 +29,9 @@ export function keysView(main, prefix, status, prefixId, query) {
     let next = null;
     let asking = null;
     let stream = null;
+    // The search whose results are listed. The form may already hold another one.
+    const readForm = () => ({ prefix: field.value, find: find.value, isFolded: folds.checked && find.value === "" });
+    let shown = readForm();
 
     function restart() {
         prefixId = field.value === "" ? prefixId : undefined;
@@ -35,6 +39,11 @@ export function keysView(main, prefix, status, prefixId, query) {
         history.replaceState(null, "", `#/keys/${encodeURIComponent(field.value)}${prefixId ? `/${prefixId}` : ""}${search && `?${search}`}`);
         if (stream)
             follow(true);
+        shown = readForm();
+        reload();
+    }
+
+    function reload() {
         found.tBodies[0].replaceChildren();
         load(null);
     }
@@ -45,19 +54,19 @@ export function keysView(main, prefix, status, prefixId, query) {
         more.hidden = true;
         summary.textContent = searched === 0 ? "Reading…" : `Searching… ${count(searched)} keys had no match.`;
         try {
-            const isFolded = folds.checked && find.value === "";
-            const parameters = { prefix: field.value, prefixId, find: find.value, afterId: after };
+            const { isFolded } = shown;
+            const parameters = { prefix: shown.prefix, prefixId, find: shown.find, afterId: after };
             const page = await read(isFolded ? "folder" : "keys", parameters, current.signal);
-            path.replaceChildren(...pathOf(field.value));
-            found.tBodies[0].append(...rowsOf(page, isFolded ? field.value : ""));
+            path.replaceChildren(...pathOf(shown.prefix));
+            found.tBodies[0].append(...rowsOf(page, isFolded ? shown.prefix : ""));
             next = page.next ?? null;
             if (next !== null && !isFolded && page.items.length === 0 && found.isConnected)
                 return load(next, searched + page.searched);
             more.hidden = next === null;
             const folders = found.querySelectorAll(".folder").length;
-            const shown = [[folders, "folder"], [found.tBodies[0].rows.length - folders, "key"]].filter(([number]) => number > 0)
+            const listed = [[folders, "folder"], [found.tBodies[0].rows.length - folders, "key"]].filter(([number]) => number > 0)
                 .map(([number, name]) => `${count(number)} ${name}${number === 1 ? "" : "s"}`).join(" and ");
-            summary.textContent = next ? `The first ${shown}.` : shown ? `${shown}.` : "There are no such keys.";
+            summary.textContent = next ? `The first ${listed}.` : listed ? `${listed}.` : "There are no such keys.";
         } catch (failed) {
             if (failed.name !== "AbortError")
                 summary.textContent = failed.message;
@@ -75,9 +84,9 @@ export function keysView(main, prefix, status, prefixId, query) {
         const state = element("p", { class: "quiet" }, "Waiting for changes…");
         live.replaceChildren(live.firstChild, state, list);
         stream = new EventSource(prefixId ? `api/watch?prefixId=${prefixId}` : `api/watch?prefix=${encodeURIComponent(field.value)}`);
-        stream.onopen = () => { state.textContent = "Connected."; };
+        stream.onopen = () => { state.replaceChildren(...eitherText("Connected.", "Changes may be missing while the page is stale.")); };
         stream.onerror = () => {
-            state.textContent = stream.readyState === EventSource.CLOSED ? "Disconnected. Sign in and reload the page." : "Reconnecting.";
+            state.textContent = stream.readyState === EventSource.CLOSED ? "Disconnected. Press Show to connect again." : "Reconnecting.";
         };
         stream.onmessage = message => {
             for (const change of JSON.parse(message.data).items)
@@ -88,7 +97,7 @@ export function keysView(main, prefix, status, prefixId, query) {
     }
 
     load(null);
-    return { end: () => { asking?.abort(); stream?.close(); } };
+    return { catchUp: reload, end: () => { asking?.abort(); stream?.close(); } };
 }
 
 const folderLink = (prefix, ...content) => element("a", { href: `#/keys/${encodeURIComponent(prefix)}` }, ...content);
@@ -117,85 +126,4 @@ function describeChange(change) {
     return element(
         "li", {}, element("time", {}, count(change.revision)), element("span", {}, keyLink(change.key)),
         change.value ? data(change.value) : element("span", { class: "bad" }, "deleted"));
-}
-
-// The editor and the history of one key. Without an id, it creates a new key.
-export function keyView(main, id, status) {
-    const name = element("input", { type: "text", autocomplete: "off", spellcheck: "false", required: true });
-    const value = element("textarea", { spellcheck: "false" });
-    const title = element("h1", {}, id ? "Key" : "New key");
-    const about = element("p", { class: "quiet", role: "status" });
-    const save = element("button", { class: "main" }, "Save");
-    const remove = button("Delete…", async () => {
-        if (await confirm("Delete the key?", "The key is deleted on all members. Its history stays until it is compacted.", "Delete")
-            && await carryOut(remove, () => write("key", { key: id, revision })))
-            location.hash = "#/keys";
-    }, "danger");
-    const reload = button("Refresh", load);
-    const versions = element("section", { hidden: !id });
-    const shown = element("div", { class: "value", hidden: true });
-    const form = element(
-        "form", { onsubmit: store }, id ? null : element("label", {}, "Key", name), element("label", {}, "Value", value), shown,
-        status?.mayWrite ? element("div", { class: "actions" }, save, id ? reload : null, id ? remove : null) : null);
-    value.readOnly = !status?.mayWrite;
-    main.append(element("p", {}, element("a", { href: "#/keys" }, "All keys")), title, element("section", {}, about, form), versions);
-    let revision = 0;
-
-    async function store(event) {
-        event.preventDefault();
-        const key = id || idOf(name.value);
-        const done = await carryOut(save, () => write("key", { key, text: value.value, revision }));
-        if (done && id)
-            load();
-        else if (done)
-            location.hash = `#/key/${key}`;
-    }
-
-    async function load() {
-        try {
-            const found = await read("key", { keyId: id });
-            revision = found.modRevision;
-            title.replaceChildren(data(found.key));
-            about.textContent = `Version ${count(found.version)}, revision ${count(found.modRevision)}`
-                + (found.lease ? `, attached to lease ${found.lease}` : "");
-            showValue(found.value);
-            await showHistory(null);
-        } catch (failed) {
-            about.textContent = failed.message;
-        }
-    }
-
-    // A text field would corrupt a value that is truncated, is binary or contains carriage returns, so those are read-only.
-    function showValue(bytes) {
-        const obstacle = bytes.text === undefined ? "is not UTF-8 text"
-            : bytes.isCut ? "is too long"
-            : bytes.text.includes("\r") ? "has carriage returns (Windows line endings)"
-            : null;
-        const isEditable = !obstacle;
-        if (obstacle && status?.mayWrite)
-            about.append(`. The value cannot be edited here, because it ${obstacle}. Use raftkv put --file.`);
-        value.value = isEditable ? bytes.text : "";
-        value.parentElement.hidden = !isEditable;
-        shown.hidden = isEditable;
-        shown.replaceChildren(isEditable ? "" : data(bytes));
-        save.disabled = !isEditable;
-    }
-
-    async function showHistory(before) {
-        const names = ["Revision", "Value", "Version"];
-        const answer = await read("history", { keyId: id, before });
-        const rows = answer.items.map(item => [count(item.modRevision), data(item.value), count(item.version)]);
-        if (before === null)
-            versions.replaceChildren(element("h2", {}, "History"), table(names));
-        versions.querySelector("tbody").append(...rows.map(cells => row(names, cells)));
-        versions.querySelector("table ~ *")?.remove();
-        if (answer.before)
-            versions.append(button("Older versions", () => showHistory(answer.before).catch(failed => tell(failed.message))));
-        else if (answer.isCompacted)
-            versions.append(element("p", { class: "quiet" }, "Older versions were compacted."));
-    }
-
-    if (id)
-        load();
-    return {};
 }

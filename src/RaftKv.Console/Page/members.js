@@ -92,7 +92,7 @@ function describe(member) {
         noted(element("b", {}, member.name + (member.isSelf ? " (this one)" : "")), member.address),
         member.zone ? noted(member.role, `zone ${member.zone}`) : member.role,
         element("span", { class: `state ${member.isActive ? "good" : "bad"}` }, member.isActive ? "active" : "unreachable"),
-        known(member.lag, lag => lag === 0 ? "none" : `${count(lag)} ${lag === 1 ? "entry" : "entries"}`),
+        known(member.lag, lag => lag === 0 ? "none" : `${count(lag)} ${lag === 1 ? "entry" : "entries"}`) ?? "unknown",
         known(member.directoryBytes, bytes => noted(size(bytes), `${size(member.freeBytes)} free`)),
         known(member.flushMilliseconds, time => noted(milliseconds(time), "median")),
         known(member.memoryBytes, size),

@@ -1,30 +1,23 @@
-import { button, count, element, noted, size, table } from "./dom.js";
+import { count, element, noted, size, table } from "./dom.js";
 import { read } from "./calls.js";
+import { badge, loader, quiet } from "./work.js";
+
+const columns = ["Object", "Member", "Version", "Last snapshot", "Entries since", "Status"];
 
 export function objectsView(main) {
-    const list = element("section", {}, element("p", { class: "quiet" }, "Reading…"));
-    main.append(element("h1", {}, "Replicated objects"), list, button("Read again", load));
-    let isOver = false;
-
-    async function load() {
-        let answer;
-        try {
-            answer = await read("objects");
-        } catch (failed) {
-            list.replaceChildren(element("p", { class: "bad" }, failed.message));
-            return;
-        }
-        if (isOver)
-            return;
-        list.replaceChildren(answer.replicas.length === 0
-            ? element("p", { class: "quiet" }, "No member has an object open.")
-            : table(["Object", "Member", "Version", "Last snapshot", "Entries since", "Status"], answer.replicas.map(one => describe(one, answer))));
-        if (answer.unlisted > 0)
-            list.append(element("p", { class: "quiet" }, `${count(answer.unlisted)} more replicas are not listed.`));
-    }
-
+    const list = element("section");
+    main.append(element("h1", {}, "Replicated objects"), list);
+    const load = loader(list, async () => {
+        const answer = await read("objects");
+        const { replicas, unlisted, unreachableMembers } = answer;
+        return [
+            ...unreachableMembers.map(name => element("p", { class: "bad" }, `Member ${name} did not respond, so its replicas are not listed.`)),
+            replicas.length === 0 ? quiet("No reachable member has an object open.") : table(columns, replicas.map(one => describe(one, answer))),
+            unlisted > 0 && quiet(`${count(unlisted)} more replicas are not listed.`),
+        ];
+    });
     load();
-    return { end: () => { isOver = true; } };
+    return { update: load };
 }
 
 function describe({ member, facts }, { mayRead }) {
@@ -37,6 +30,6 @@ function describe({ member, facts }, { mayRead }) {
         noted(String(facts.version), facts.latestVersion > facts.version ? `knows version ${facts.latestVersion}` : null),
         facts.snapshotRevision === 0 ? "none" : noted(size(facts.snapshotBytes), `revision ${count(facts.snapshotRevision)}${age}`),
         count(facts.entries),
-        problem ? noted(element("span", { class: "bad" }, facts.fault ? "Stopped" : "Warning"), problem) : "Running",
+        problem ? noted(element("span", { class: "bad" }, facts.fault ? "Stopped" : "Warning"), problem) : badge("Running", "good"),
     ];
 }

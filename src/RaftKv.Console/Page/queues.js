@@ -1,6 +1,6 @@
-import { age, button, count, data, element, noted, table } from "./dom.js";
+import { age, count, data, element, noted, table } from "./dom.js";
 import { read } from "./calls.js";
-import { action, actions, badge, loader, quiet, time } from "./work.js";
+import { action, actions, badge, loader, pagedLoader, quiet, time } from "./work.js";
 
 const linkTo = name => `#/queues/${encodeURIComponent(name)}`;
 const since = item => item.since ? time(item.since) : "unknown";
@@ -112,23 +112,13 @@ function describe(queue) {
 // Adds the section for one state, and returns the function that refreshes it.
 function itemList(main, name, state, mayWrite) {
     const list = lists[state];
-    const content = element("div");
-    main.append(element("section", { class: "work", "data-state": state }, element("h2", {}, list.title), content));
-    const cursors = [];
-    let next;
-    const load = loader(content, async () => {
-        const page = await read("queue/items", { name, state, after: cursors.at(-1) });
-        next = page.next;
+    const section = element("section", { class: "work", "data-state": state }, element("h2", {}, list.title));
+    main.append(section);
+    return pagedLoader(section, after => read("queue/items", { name, state, after }), page => {
         const rows = page.items.map(item => [
             noted(data(item.value), item.id), list.when(item), count(item.attempts), item.reason ?? list.noReason,
             actions(...list.controls(name, item)),
         ]);
-        return [
-            rows.length === 0 ? quiet("No items.") : tableFor(mayWrite, ["Item", list.column, "Attempts", "Reason"], rows),
-            (next || cursors.length > 0) && actions(
-                cursors.length > 0 && button("Previous page", () => { cursors.pop(); load(); }),
-                next && button("Next page", () => { if (next !== cursors.at(-1)) cursors.push(next); load(); })),
-        ];
+        return [rows.length === 0 ? quiet("No items.") : tableFor(mayWrite, ["Item", list.column, "Attempts", "Reason"], rows)];
     });
-    return load;
 }

@@ -30,6 +30,8 @@ internal sealed class ClusterStatusResponse
     /// <summary>Whether the user may make changes.</summary>
     public required bool MayWrite { get; init; }
 
+    public required FreshnessDto Freshness { get; init; }
+
     public required IReadOnlyList<MemberDto> Members { get; init; }
 
     public required IReadOnlyList<string> Alarms { get; init; }
@@ -46,6 +48,11 @@ internal sealed class ClusterStatusResponse
     /// <summary>The recent events, newest first.</summary>
     public required IReadOnlyList<ClusterEventDto> Events { get; init; }
 }
+
+/// <summary>Whether this member's copy of the store is current.</summary>
+/// <param name="AgeSeconds">The time since the copy was last confirmed to be current, or null if it never was.</param>
+/// <param name="StaleReason">Why the copy counts as stale, or null if it is current.</param>
+internal sealed record FreshnessDto(double? AgeSeconds, string? StaleReason);
 
 /// <summary>One member.</summary>
 internal sealed class MemberDto

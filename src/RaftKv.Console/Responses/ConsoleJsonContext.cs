@@ -12,6 +12,7 @@ namespace RaftKv.WebConsole.Responses;
 [JsonSerializable(typeof(ChangesResponse))]
 [JsonSerializable(typeof(LeasesResponse))]
 [JsonSerializable(typeof(LocksResponse))]
+[JsonSerializable(typeof(LockResponse))]
 [JsonSerializable(typeof(ObjectsResponse))]
 [JsonSerializable(typeof(QueueResponse))]
 [JsonSerializable(typeof(QueueItemsResponse))]

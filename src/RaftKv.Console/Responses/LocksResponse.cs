@@ -3,6 +3,12 @@ namespace RaftKv.WebConsole.Responses;
 /// <summary>A page of locks. <c>Next</c> continues the listing, and is null on the last page.</summary>
 internal sealed record LocksResponse(IReadOnlyList<WaitQueueDto> Locks, string? Next);
 
+/// <summary>A page of one lock's contenders.</summary>
+/// <param name="Lock">The lock, or null if it has no contenders.</param>
+/// <param name="From">The position of the first listed contender. The oldest has position 0.</param>
+/// <param name="Next">The position at which the next page starts, or null on the last page.</param>
+internal sealed record LockResponse(WaitQueueDto? Lock, int From, int? Next);
+
 /// <summary>The holders and waiters of one lock, election, semaphore, barrier or service.</summary>
 internal sealed class WaitQueueDto
 {
@@ -19,7 +25,7 @@ internal sealed class WaitQueueDto
     /// <summary>How many of the oldest contenders are holders, or null if the kind is unknown.</summary>
     public required int? HolderCount { get; init; }
 
-    /// <summary>The oldest contenders, in order.</summary>
+    /// <summary>The listed contenders, oldest first.</summary>
     public required IReadOnlyList<LockContenderDto> Contenders { get; init; }
 }
 

@@ -30,6 +30,8 @@ public sealed class ClusterMember
     /// </summary>
     public LogFormatRange? Formats { get; init; }
 
-    /// <summary>How many entries the member is behind the leader. Only the leader knows this; null on other members.</summary>
+    /// <summary>
+    /// How many entries the member is behind the leader. Only the leader knows this, once the member has acknowledged an entry to it; null otherwise.
+    /// </summary>
     public long? Lag { get; init; }
 }
