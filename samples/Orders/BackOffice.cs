@@ -60,7 +60,7 @@ internal sealed class BackOffice(IKeyValueStore store, IOptionsMonitor<ShopSetti
                 {
                     await InvoiceAsync(leadership, item, stoppingToken);
                 }
-                catch (JsonException unreadable)
+                catch (Exception unreadable) when (unreadable is JsonException or FormatException or OverflowException)
                 {
                     await item.AbandonAsync(RetryDelay, unreadable.Message, stoppingToken);
                 }

@@ -1,12 +1,18 @@
 using System.Globalization;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
+using Microsoft.Net.Http.Headers;
 using RaftKv.Coordination;
 using RaftKv.Transactions;
 
 namespace RaftKv.Samples.Orders;
 
 /// <summary>Takes orders. All its state is in the store, so any replica can serve any customer.</summary>
-internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> settings)
+/// <remarks>
+/// Each change is an optimistic transaction, which commits only if nothing that it has read has changed. A lock would not do, because other writers,
+/// such as the console, do not take it.
+/// </remarks>
+internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> settings, HealthCheckService health)
 {
     public const string Orders = "orders/";
     public const string Invoices = "invoices/";
@@ -16,57 +22,57 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
 
     private const string Shelf = "stock/";
 
-    // If a replica dies while it holds a shelf's lock, the others wait this long.
-    private static readonly LockOptions Briefly = new() { TimeToLive = TimeSpan.FromSeconds(2) };
-
     /// <summary>The key of an item's stock.</summary>
     public static string ShelfOf(string item) => Shelf + item;
 
     /// <summary>Revisions are the same on all replicas, so any of them can check an ETag.</summary>
-    public static string ETagOf(long revision) => FormattableString.Invariant($"\"{revision}\"");
+    public static EntityTagHeaderValue ETagOf(long revision) => new(FormattableString.Invariant($"\"{revision}\""));
 
     public static bool IsName(string? text) =>
         text is { Length: > 0 and <= 64 } && text.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter == '-');
 
-    /// <summary>Places an order, or returns the existing order with the same ID. Returns null if the stock is too low.</summary>
-    public async Task<Order?> PlaceAsync(OrderRequest request, CancellationToken cancellationToken)
-    {
-        await using LockHandle shelf = await LockShelfAsync(request.Item, cancellationToken);
-        if (await store.GetAsync(Orders + request.Id, cancellationToken: cancellationToken) is { } taken)
-            return taken.ValueAs(ShopJson.Default.Order);
-        KeyValue? stock = await store.GetAsync(ShelfOf(request.Item), cancellationToken: cancellationToken);
-        int left = int.Parse(stock?.ValueText ?? "0", CultureInfo.InvariantCulture) - request.Quantity;
-        if (left < 0)
+    /// <summary>Returns null if the stock is not a count. An operator can store any text.</summary>
+    public static int? CountOf(KeyValue stock) =>
+        int.TryParse(stock.ValueText.Trim(), NumberStyles.None, CultureInfo.InvariantCulture, out int count) ? count : null;
+
+    public static string DescribeInvalid(KeyValue stock) =>
+        $"The key {stock.KeyText} has the value '{stock.ValueText}', which is not a count. Correct it, using only digits.";
+
+    /// <summary>Places an order, unless it is placed already. Returns null if the order now exists, and otherwise why it is refused.</summary>
+    public async Task<string?> PlaceAsync(OrderRequest request, CancellationToken cancellationToken) => await store.TransactAsync(
+        async transaction =>
+        {
+            Order order = new(request.Id, request.Item, request.Quantity);
+            if (await transaction.GetAsync(Orders + order.Id, ShopJson.Default.Order) is { } placed)
+                return placed == order ? null : $"The ID {order.Id} belongs to another order. Choose a new ID.";
+            if (await transaction.GetPairAsync(ShelfOf(order.Item)) is not { } stock)
+                return $"The shop has no {order.Item}.";
+            if (CountOf(stock) is not { } count)
+                return DescribeInvalid(stock);
+            if (count < order.Quantity)
+                return $"There is not enough {order.Item}.";
+
+            transaction.Put(Orders + order.Id, order, ShopJson.Default.Order);
+            await SetStockAsync(transaction, new Stock(order.Item, count - order.Quantity), cancellationToken);
+            await store.Queues.EnqueueAsync(transaction, Unbilled, order, ShopJson.Default.Order, cancellationToken: cancellationToken);
             return null;
+        },
+        cancellationToken: cancellationToken);
 
-        Order order = new(request.Id, request.Item, request.Quantity);
-        // The writes are atomic, and are rejected if the lock has been lost.
-        await shelf.TransactAsync(
-            Transaction.Always(
-                Operation.Put(ShelfOf(request.Item), left.ToString(CultureInfo.InvariantCulture)),
-                Operation.Put(Orders + order.Id, order, ShopJson.Default.Order),
-                await store.Queues.PrepareEnqueueAsync(
-                    CatalogExport.Outbox, new Stock(order.Item, left), ShopJson.Default.Stock, group: order.Item, cancellationToken),
-                await store.Queues.PrepareEnqueueAsync(Unbilled, order, ShopJson.Default.Order, cancellationToken: cancellationToken)),
-            cancellationToken);
-        return order;
-    }
-
-    /// <summary>Sets an item's stock, and returns its new ETag. Returns null if the stock has changed since the given ETag, as by an order.</summary>
-    public async Task<string?> CorrectStockAsync(string item, int count, string? etag, CancellationToken cancellationToken)
+    /// <summary>Sets an item's stock, and returns its new ETag. Returns null if the stock has none of the given ETags, as after an order.</summary>
+    public async Task<EntityTagHeaderValue?> CorrectStockAsync(
+        Stock corrected, IList<EntityTagHeaderValue> ifMatch, CancellationToken cancellationToken)
     {
-        await using LockHandle shelf = await LockShelfAsync(item, cancellationToken);
-        (bool matches, long revision) = await shelf.TransactWithRevisionAsync(
+        (bool matches, long revision) = await store.TransactWithRevisionAsync(
             async transaction =>
             {
-                if (await transaction.GetPairAsync(ShelfOf(item)) is not { } stock || ETagOf(stock.ModRevision) != etag)
+                if (await transaction.GetPairAsync(ShelfOf(corrected.Item)) is not { } stock
+                    || !ifMatch.Any(tag => tag.Equals(EntityTagHeaderValue.Any) || tag.Compare(ETagOf(stock.ModRevision), useStrongComparison: true)))
                     return false;
-                transaction.Put(ShelfOf(item), count.ToString(CultureInfo.InvariantCulture));
-                await store.Queues.EnqueueAsync(
-                    transaction, CatalogExport.Outbox, new Stock(item, count), ShopJson.Default.Stock, group: item, cancellationToken);
+                await SetStockAsync(transaction, corrected, cancellationToken);
                 return true;
             },
-            cancellationToken);
+            cancellationToken: cancellationToken);
         return matches ? ETagOf(revision) : null;
     }
 
@@ -79,15 +85,26 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
                 Operation.Range(KeyRange.Prefix(CatalogExport.Listings))),
             cancellationToken);
         IReadOnlyList<KeyValue> Items(int at) => ((RangeResult)found.Results[at]).Items;
+        // This check names each live setting that was refused.
+        HealthReport report = await health.CheckHealthAsync(static check => check.Tags.Contains("settings"), cancellationToken);
+        string[] problems =
+        [
+            .. report.Entries.Values.Where(static check => check.Status != HealthStatus.Healthy).Select(static check => $"{check.Description}"),
+            .. Items(0).Where(static stock => CountOf(stock) is null).Select(DescribeInvalid),
+        ];
         return new ShopView(
             settings.CurrentValue.Title,
             settings.CurrentValue.Discount,
-            [.. Items(0).Select(static pair => new Stock(pair.KeyText[Shelf.Length..], int.Parse(pair.ValueText, CultureInfo.InvariantCulture)))],
+            [.. Items(0).Select(static pair => new ShelfView(pair.KeyText[Shelf.Length..], CountOf(pair)))],
             [.. Items(1).Select(static pair => pair.ValueAs(ShopJson.Default.Order)!)],
             [.. Items(2).Select(static pair => pair.ValueAs(ShopJson.Default.Invoice)!)],
-            [.. Items(3).Select(static pair => pair.ValueAs(ShopJson.Default.Listing)!)]);
+            [.. Items(3).Select(static pair => pair.ValueAs(ShopJson.Default.Listing)!)],
+            problems);
     }
 
-    private ValueTask<LockHandle> LockShelfAsync(string item, CancellationToken cancellationToken) =>
-        store.Locks.AcquireAsync($"locks/{ShelfOf(item)}", Briefly, cancellationToken);
+    private async Task SetStockAsync(OptimisticTransaction transaction, Stock stock, CancellationToken cancellationToken)
+    {
+        transaction.Put(ShelfOf(stock.Item), stock.Count.ToString(CultureInfo.InvariantCulture));
+        await store.Queues.EnqueueAsync(transaction, CatalogExport.Outbox, stock, ShopJson.Default.Stock, group: stock.Item, cancellationToken);
+    }
 }

@@ -17,8 +17,11 @@ internal sealed record Invoice(long Number, string Order, long Cents, long Fenci
 
 /// <summary>What the page shows.</summary>
 internal sealed record ShopView(
-    string Title, int Discount, IReadOnlyList<Stock> Stock, IReadOnlyList<Order> Orders, IReadOnlyList<Invoice> Invoices,
-    IReadOnlyList<Listing> Catalog);
+    string Title, int Discount, IReadOnlyList<ShelfView> Stock, IReadOnlyList<Order> Orders, IReadOnlyList<Invoice> Invoices,
+    IReadOnlyList<Listing> Catalog, IReadOnlyList<string> Problems);
+
+/// <summary>An item on the page. Its count is null if the stored value is not a count.</summary>
+internal sealed record ShelfView(string Item, int? Count);
 
 /// <summary>The number of units of an item in stock.</summary>
 internal sealed record Stock(string Item, int Count);

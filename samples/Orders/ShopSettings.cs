@@ -5,6 +5,6 @@ internal sealed class ShopSettings
 {
     public string Title { get; set; } = "Tea and coffee";
 
-    /// <summary>The discount on every invoice, in percent.</summary>
+    /// <summary>The discount on every invoice, in percent from 0 to 100.</summary>
     public int Discount { get; set; }
 }

@@ -20,20 +20,33 @@ internal sealed class Tracking(IKeyValueStore store) : IPartitionWorker
     {
         // The previous owner may have been any replica, so the work resumes from its checkpoint.
         string checkpoint = $"tracking/{partition.Count}/{partition.Index}";
-        KeyValue? stored = await store.GetAsync(checkpoint, cancellationToken: cancellationToken);
-        for (long revision = long.Parse(stored?.ValueText ?? "0", CultureInfo.InvariantCulture); ;)
+        while (true)
         {
-            RangeOptions newer = new() { ModRevisionMin = revision + 1, SortBy = SortBy.ModRevision, KeysOnly = true };
-            RangeResult parcels = await store.RangeAsync(KeyRange.Prefix(Shipping.Parcels), newer, cancellationToken);
-            foreach (IGrouping<long, KeyValue> shipped in parcels.Items.Where(parcel => partition.Contains(parcel.KeyText))
-                .GroupBy(static parcel => parcel.ModRevision))
-            {
-                // The notices and the checkpoint are atomic, and are rejected if the partition has been lost.
-                Operation[] notices = [.. shipped.Select(static parcel => Operation.Put(Notices + parcel.KeyText, "on its way"))];
-                await partition.TransactAsync(Transaction.Always([.. notices, Operation.Put(checkpoint, $"{shipped.Key}")]), cancellationToken);
-            }
-            revision = parcels.Revision;
+            await SendNoticesAsync(partition, checkpoint, cancellationToken);
             await Task.Delay(PollInterval, cancellationToken);
+        }
+    }
+
+    private async Task SendNoticesAsync(PartitionOwnership partition, string checkpoint, CancellationToken cancellationToken)
+    {
+        KeyValue? stored = await store.GetAsync(checkpoint, cancellationToken: cancellationToken);
+        long storedAt = stored?.ModRevision ?? 0;
+        RangeOptions newer = new()
+        {
+            ModRevisionMin = long.Parse(stored?.ValueText ?? "0", CultureInfo.InvariantCulture) + 1, SortBy = SortBy.ModRevision, KeysOnly = true,
+        };
+        RangeResult parcels = await store.RangeAsync(KeyRange.Prefix(Shipping.Parcels), newer, cancellationToken);
+        foreach (IGrouping<long, KeyValue> shipped in parcels.Items.Where(parcel => partition.Contains(parcel.KeyText))
+            .GroupBy(static parcel => parcel.ModRevision))
+        {
+            // The notices and the checkpoint are atomic. They are rejected if the partition has been lost, or an operator has moved the checkpoint.
+            Operation[] notices = [.. shipped.Select(static parcel => Operation.Put(Notices + parcel.KeyText, "on its way"))];
+            TransactionResult sent = await partition.TransactAsync(
+                Transaction.When(Compare.ModRevision(checkpoint).Equal(storedAt)).Then([.. notices, Operation.Put(checkpoint, $"{shipped.Key}")]),
+                cancellationToken);
+            if (!sent.Succeeded)
+                return;
+            storedAt = sent.Revision;
         }
     }
 }

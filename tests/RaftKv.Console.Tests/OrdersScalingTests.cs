@@ -1,10 +1,10 @@
 namespace RaftKv.WebConsole.Tests;
 
-/// <summary>Replicas of samples/Orders under orders, a lock and a leader's job, scaled and moved by starting and stopping processes alone.</summary>
+/// <summary>Replicas of samples/Orders under orders and a leader's job, scaled and moved by starting and stopping processes alone.</summary>
 [Collection(ShopProcess.Alone)]
 public sealed class OrdersScalingTests
 {
-    // On a busy machine a lock's two seconds may pass by themselves, so failed requests count only in the whole story.
+    // On a busy machine a request may time out by itself, so failed requests count only in the whole story.
     [Fact, Long]
     public async Task Nothing_is_lost_when_replicas_are_rolled_out_and_moved() =>
         await LiveAsync(sizes: [], rollouts: 1, killsVoter: false);

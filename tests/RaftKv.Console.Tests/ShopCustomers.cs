@@ -5,7 +5,7 @@ using System.Text.Json.Nodes;
 
 namespace RaftKv.WebConsole.Tests;
 
-/// <summary>Two customers who order tea all the time, at all replicas in turn. Each order takes the shelf's lock and gets an invoice.</summary>
+/// <summary>Two customers who order tea all the time, at all replicas in turn. Each order reduces the stock and gets an invoice.</summary>
 internal sealed class ShopCustomers : IAsyncDisposable
 {
     private readonly ShopFleet _fleet;
@@ -54,7 +54,7 @@ internal sealed class ShopCustomers : IAsyncDisposable
 
         Assert.Empty(_taken.Except(orders));
 
-        // Two holders of the lock would have sold one tea twice; two of the job would have left numbers or tokens out of order.
+        // A lost update would have sold one tea twice; two holders of the job would have left numbers or tokens out of order.
         await ShopTracking.RequireAsync(_fleet.Client, _fleet.Running[0].Port, _fleet.Running.Length, orders.Length);
         Assert.Equal(10_000 - orders.Length, (int)books["stock"]!.AsArray().Single(static stock => (string?)stock!["item"] == "tea")!["count"]!);
         Assert.Equal(Enumerable.Range(1, orders.Length), invoices.Select(static invoice => (int)invoice["number"]!));
