@@ -4,7 +4,7 @@ using static Microsoft.Playwright.Assertions;
 
 namespace RaftKv.WebConsole.Tests;
 
-/// <summary>An operator edits a key, follows a lease, lists the holders of a lock, and reads errors, in a real browser.</summary>
+/// <summary>An operator edits a key, follows a lease, and lists the holders of a lock, in a real browser.</summary>
 [Long]
 [Collection(ShopProcess.Alone)]
 public sealed class DetailBrowserTests(SharedBrowser browser) : IClassFixture<SharedBrowser>
@@ -61,6 +61,23 @@ public sealed class DetailBrowserTests(SharedBrowser browser) : IClassFixture<Sh
         await page.GetByLabel("Value").FillAsync("unwanted");
         await Button(page, "Discard my text").ClickAsync();
         await Expect(page.GetByLabel("Value")).ToHaveValueAsync("mine");
+    }
+
+    [Fact]
+    public async Task The_typed_text_survives_the_loss_of_the_permission_to_write()
+    {
+        await using IBrowserContext window = await browser.NewWindowAsync();
+        await using ConsoleHost host = await ConsoleHost.StartAsync(static console => console.WritePolicy = "Operators");
+        await window.SetExtraHTTPHeadersAsync([new(ConsoleHost.OperatorHeader, "alice")]);
+        IPage page = await OpenAsync(window, host, "key/");
+        await page.GetByLabel("Value").FillAsync("typed");
+
+        await window.SetExtraHTTPHeadersAsync([]);
+        // The second request begins after the page has processed the response to the first.
+        for (int request = 0; request < 2; request++)
+            await page.WaitForRequestAsync("**/api/status");
+
+        await Expect(page.GetByLabel("Value")).ToHaveValueAsync("typed");
     }
 
     [Fact]
@@ -126,30 +143,6 @@ public sealed class DetailBrowserTests(SharedBrowser browser) : IClassFixture<Sh
         }
         await Expect(Button(page, "Next page")).ToBeHiddenAsync();
         await leaving.CancelAsync();
-    }
-
-    [Fact]
-    public async Task Errors_are_readable_and_buttons_are_on_the_screen_at_every_width()
-    {
-        await using IBrowserContext window = await browser.NewWindowAsync();
-        await using StuckWork work = new() { Text = "No connection could be made to rates.internal.example.com:443, because the target refused it." };
-        await using ConsoleHost host = await ConsoleHost.StartAsync(static console => console.AllowsWrites = true, add: work.AddTo);
-        await work.BreakAsync(host.Store);
-        IPage page = await window.NewPageAsync();
-
-        foreach (string address in (string[])["jobs", "queues", "queues/mails", "members", "leases"])
-        {
-            await page.GotoAsync($"{host.Address}#/{address}");
-            await Expect(page.Locator("td").First).ToBeVisibleAsync();
-            await Expect(page.GetByText("Reading…")).ToHaveCountAsync(0);
-            foreach (int width in (int[])[320, 390, 705, 768, 844, 1024, 1025, 1280])
-            {
-                await page.SetViewportSizeAsync(width, 800);
-                Assert.True(await page.EvaluateAsync<bool>("document.documentElement.scrollWidth <= innerWidth"), $"{address} exceeds {width} px.");
-                double narrowest = await Browser.NarrowestWidthAsync(page.Locator("td", new() { HasText = work.Text }));
-                Assert.True(narrowest >= 180, $"At {width} px, an error in {address} is {narrowest} px wide.");
-            }
-        }
     }
 
     private static ILocator Button(IPage page, string name) => page.GetByRole(AriaRole.Button, new() { Name = name, Exact = true });

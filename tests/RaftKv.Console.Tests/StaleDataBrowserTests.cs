@@ -1,3 +1,5 @@
+using System.Net.Http.Json;
+using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Text.RegularExpressions;
 using Microsoft.Playwright;
@@ -56,6 +58,8 @@ public sealed partial class StaleDataBrowserTests(SharedBrowser browser) : IClas
             Assert.Matches(AtLeastThreeSeconds(), await banner.InnerTextAsync());
             await Expect(banner).ToBeInViewportAsync();
         }
+        Assert.All((await shop.Client.GetFromJsonAsync<JsonNode>("raftkv/api/status"))!["members"]!.AsArray(), member => Assert.Null(member!["lag"]));
+        await page.GotoAsync($"{shop.Address}raftkv/#/keys");
         await page.GetByRole(AriaRole.Button, new() { Name = "Watch live" }).ClickAsync();
         await Expect(page.GetByText("Changes may be missing")).ToBeVisibleAsync();
         await Expect(page.GetByText("Connected.")).ToBeHiddenAsync();

@@ -32,6 +32,7 @@ public sealed class StuckWorkBrowserTests
 
         await InspectAsync(page, host, mayWrite: true);
         await InspectAsync(await browser.NewPageAsync(width: 390, height: 780, isDark: true), host, mayWrite: false);
+        await RequireReadableAtEveryWidthAsync(page, host);
         await FixJobsAsync(page, work);
         await FixQueuesAsync(page, work, host.Store);
 
@@ -68,6 +69,23 @@ public sealed class StuckWorkBrowserTests
             Assert.True(await page.EvaluateAsync<bool>("document.documentElement.scrollWidth <= innerWidth"), "The page is wider than the screen.");
             if (mayWrite)
                 await Browser.SaveAsync(page, picture);
+        }
+    }
+
+    private static async Task RequireReadableAtEveryWidthAsync(IPage page, ConsoleHost host)
+    {
+        foreach (string address in (string[])["jobs", "queues", "queues/mails", "members", "leases"])
+        {
+            await page.GotoAsync($"{host.Address}#/{address}");
+            await Expect(page.Locator("td").First).ToBeVisibleAsync();
+            await Expect(page.GetByText("Reading…")).ToHaveCountAsync(0);
+            foreach (int width in (int[])[320, 390, 705, 768, 844, 1024, 1025, 1280])
+            {
+                await page.SetViewportSizeAsync(width, 800);
+                Assert.True(await page.EvaluateAsync<bool>("document.documentElement.scrollWidth <= innerWidth"), $"{address} exceeds {width} px.");
+                double narrowest = await Browser.NarrowestWidthAsync(page.Locator("td", new() { HasText = Text }));
+                Assert.True(narrowest >= 180, $"At {width} px, an error in {address} is {narrowest} px wide.");
+            }
         }
     }
 

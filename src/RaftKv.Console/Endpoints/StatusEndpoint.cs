@@ -65,6 +65,8 @@ internal sealed class StatusEndpoint(
         ListedMember member = ListedMember.FromEntry(entry, store.Diagnostics.LabelOf(id));
         bool isSelf = id == status.NodeId;
         MemberFacts? memberFacts = facts.FactsOf(member.Id);
+        // The facts may be some seconds old, and then include the report of a former leader.
+        MemberFacts? leaderFacts = status.Leader is { } leaderId ? facts.FactsOf(leaderId.Value) : null;
         bool isReachable = isSelf || (!status.Health?.Absent.Contains(id) ?? memberFacts is not null);
         string role = member.RoleText(id == status.Leader ? Role.Leader : isSelf ? status.Role : Role.Follower);
         return new MemberDto
@@ -78,7 +80,7 @@ internal sealed class StatusEndpoint(
             Role = char.ToUpperInvariant(role[0]) + role[1..],
             Address = member.Address,
             IsActive = isReachable,
-            Lag = entry.Lag ?? facts.FindLeader()?.Peers.FirstOrDefault(peer => peer.Id == member.Id)?.Lag,
+            Lag = entry.Lag ?? leaderFacts?.Peers.FirstOrDefault(peer => peer.Id == member.Id)?.Lag,
             StoreBytes = isSelf ? status.StoreBytes : memberFacts?.StoreBytes,
             StoreBytesUsed = isSelf ? status.StoreBytesUsed : memberFacts?.StoreBytesUsed,
             DirectoryBytes = memberFacts?.DirectoryBytes,

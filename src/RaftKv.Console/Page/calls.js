@@ -1,8 +1,9 @@
 // Requests to the application, confirmation dialogs for irreversible actions, and result notices.
-import { noteRead } from "./freshness.js";
+import { forgetReads, noteRead } from "./freshness.js";
 
 const doubt = " The change may still have been applied. Check before you retry.";
 let hiding = 0;
+let reads = new AbortController();
 
 // Signing in elsewhere keeps what is typed on this page.
 function causeOf({ type, status }) {
@@ -40,9 +41,16 @@ export const readStatus = signal => call("status", { signal });
 
 export async function read(path, parameters = {}, signal = undefined) {
     const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value !== null && value !== undefined && value !== ""));
-    const answer = await call(`${path}?${query}`, { signal });
+    const answer = await call(`${path}?${query}`, { signal: AbortSignal.any([reads.signal, signal].filter(Boolean)) });
     noteRead();
     return answer;
+}
+
+// Without a quorum, the reads of pages that were left would use up the browser's six connections.
+export function abandonReads() {
+    reads.abort();
+    reads = new AbortController();
+    forgetReads();
 }
 
 export function write(path, order) {

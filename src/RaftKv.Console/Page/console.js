@@ -6,8 +6,8 @@ import { membersView } from "./members.js";
 import { objectsView } from "./objects.js";
 import { partitionsView } from "./partitions.js";
 import { queuesView } from "./queues.js";
-import { readStatus } from "./calls.js";
-import { forgetReads, isKnownStale, markFreshness, noteFailure, noteStatus } from "./freshness.js";
+import { abandonReads, readStatus } from "./calls.js";
+import { isKnownStale, markFreshness, noteFailure, noteStatus } from "./freshness.js";
 import { leaderOf, stateOf } from "./summary.js";
 
 // Each view renders into the main element. It may return these callbacks:
@@ -30,7 +30,7 @@ function show() {
     const main = document.getElementById("main");
     view?.end?.();
     main.replaceChildren();
-    forgetReads();
+    abandonReads();
     builtWith = status;
     const chosen = Object.hasOwn(views, name) ? name : "members";
     view = views[chosen](main, argument ?? "", status, id, new URLSearchParams(query));

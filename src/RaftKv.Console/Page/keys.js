@@ -97,7 +97,7 @@ export function keysView(main, prefix, status, prefixId, query) {
     }
 
     load(null);
-    return { catchUp: reload, end: () => { asking?.abort(); stream?.close(); } };
+    return { catchUp: reload, end: () => stream?.close() };
 }
 
 const folderLink = (prefix, ...content) => element("a", { href: `#/keys/${encodeURIComponent(prefix)}` }, ...content);
