@@ -27,6 +27,21 @@ public sealed class SessionRecipeTests
     }
 
     [Fact]
+    public async Task Concurrent_requests_of_one_session_lose_no_item_of_its_cart()
+    {
+        await using Shop shop = new(Link.OwnPort, 1);
+        await shop.StartAsync(0);
+        HttpClient browser = await shop.LogInAsync(0);
+        await shop.AddToCartAsync(browser, 0, "first");
+        string[] items = [.. Enumerable.Range(10, 20).Select(static number => $"{number}")];
+
+        await Task.WhenAll(items.Select(item => shop.AddToCartAsync(browser, 0, item)));
+
+        string cart = await shop.AddToCartAsync(browser, 0, "last");
+        Assert.Equal([.. items, "first", "last"], cart.Split(';', StringSplitOptions.RemoveEmptyEntries).Order());
+    }
+
+    [Fact]
     public async Task A_new_replica_with_a_client_is_ready_only_once_it_has_the_keys_and_stays_ready_in_an_outage()
     {
         TaskCompletionSource available = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -76,6 +76,29 @@ public sealed class ManualExampleTests
         Assert.Equal(Enumerable.Range(1, orders).Select(order => $"Dispatching orders/{order}"), _printed);
     }
 
+    [Fact]
+    public async Task The_dispatcher_resumes_at_a_checkpoint_that_an_operator_has_moved_back()
+    {
+        Type dispatcher = Compile(ReadFrom("using/hosting.md", "class Dispatcher").Split("```")[0]).GetType("Dispatcher")!;
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        using LeaderBackgroundService service = (LeaderBackgroundService)Activator.CreateInstance(dispatcher, store)!;
+        await service.StartAsync(CancellationToken.None);
+        await DispatchAsync("orders/1");
+
+        await store.PutAsync("dispatched", "0");
+        await DispatchAsync("orders/2");
+        await service.StopAsync(CancellationToken.None);
+
+        Assert.Equal(2, _printed.Count(static line => line == "Dispatching orders/1"));
+
+        async Task DispatchAsync(string key)
+        {
+            long written = (await store.PutAsync(key, "tea")).Revision;
+            await Until.True(
+                async () => long.TryParse((await store.GetAsync("dispatched"))?.ValueText, out long saved) && saved >= written, "it is dispatched");
+        }
+    }
+
     private static async Task FailOverAsync(MemoryCluster cluster)
     {
         KeyValueStore leader = await cluster.WaitForLeaderAsync();

@@ -36,6 +36,21 @@ public sealed class BrowserRecipeTests
     }
 
     [Fact]
+    public async Task If_match_accepts_a_list_and_a_star_but_no_weak_or_malformed_tag()
+    {
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        await using WebReplica replica = await StartAsync(store);
+
+        await PutAsync(replica, "missing", "*", HttpStatusCode.PreconditionFailed);
+        await PutAsync(replica, "unquoted", "17", HttpStatusCode.PreconditionFailed);
+        string? created = await PutAsync(replica, "tea", null, HttpStatusCode.NoContent);
+        await PutAsync(replica, "weak", $"W/{created}", HttpStatusCode.PreconditionFailed);
+        await PutAsync(replica, "listed", $"\"0\", {created}", HttpStatusCode.NoContent);
+        await PutAsync(replica, "stale", $"\"0\", {created}", HttpStatusCode.PreconditionFailed);
+        await PutAsync(replica, "any", "*", HttpStatusCode.NoContent);
+    }
+
+    [Fact]
     public async Task A_stream_that_breaks_inside_a_prefix_deletion_resumes_on_another_replica_with_all_other_changes()
     {
         await using MemoryCluster cluster = await MemoryCluster.StartAsync(3, null, Until.WaitLimit);
@@ -121,7 +136,7 @@ public sealed class BrowserRecipeTests
     {
         using HttpRequestMessage request = new(HttpMethod.Put, "/notes/7") { Content = new StringContent(text) };
         if (etag is not null)
-            request.Headers.Add("If-Match", etag);
+            request.Headers.TryAddWithoutValidation("If-Match", etag);
         using HttpResponseMessage response = await replica.Client.SendAsync(request);
         Assert.Equal(expected, response.StatusCode);
         return response.Headers.ETag?.Tag;
