@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
 using Microsoft.Net.Http.Headers;
@@ -31,12 +32,12 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
     public static bool IsName(string? text) =>
         text is { Length: > 0 and <= 64 } && text.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter == '-');
 
-    /// <summary>Returns null if the stock is not a count. An operator can store any text.</summary>
+    /// <summary>Returns null if the stock is not a count. An operator can store any bytes.</summary>
     public static int? CountOf(KeyValue stock) =>
-        int.TryParse(stock.ValueText.Trim(), NumberStyles.None, CultureInfo.InvariantCulture, out int count) ? count : null;
+        int.TryParse(stock.Value.Span[Ascii.Trim(stock.Value.Span)], NumberStyles.None, CultureInfo.InvariantCulture, out int count) ? count : null;
 
     public static string DescribeInvalid(KeyValue stock) =>
-        $"The key {stock.KeyText} has the value '{stock.ValueText}', which is not a count. Correct it, using only digits.";
+        $"The key {stock.KeyText} has the value '{Encoding.UTF8.GetString(stock.Value.Span)}', which is not a count. Correct it, using only digits.";
 
     /// <summary>Places an order, unless it is placed already. Returns null if the order now exists, and otherwise why it is refused.</summary>
     public async Task<string?> PlaceAsync(OrderRequest request, CancellationToken cancellationToken) => await store.TransactAsync(

@@ -92,7 +92,7 @@ public sealed class KeyTests
         (HttpStatusCode creation, _) = await host.PostAsync("api/key", new { key, text = "blue", revision = 0 });
 
         Assert.Equal([HttpStatusCode.Conflict, HttpStatusCode.Conflict, HttpStatusCode.Conflict], [status, deletion, creation]);
-        Assert.Contains("changed or deleted", (string?)response["error"], StringComparison.Ordinal);
+        Assert.Contains("changed after you opened it", (string?)response["error"], StringComparison.Ordinal);
         Assert.Equal("green", (await host.Store.GetAsync("colour"))?.ValueText);
     }
 

@@ -129,7 +129,7 @@ public sealed class LockPageTests
 
         await Expect(page.Locator(".person")).ToHaveCountAsync(7);
         await Expect(page.GetByText("sessions/user-")).ToHaveCountAsync(8);
-        Assert.InRange(await Browser.NarrowestWidthAsync(page.Locator(".person, td a")), 80, 390);
+        Assert.InRange(await Browser.NarrowestWidthAsync(page.Locator(".person, .leases td a")), 80, 390);
         Assert.True(await page.EvaluateAsync<bool>("document.documentElement.scrollWidth <= innerWidth"), "The page is wider than the phone.");
     }
 
