@@ -1,6 +1,7 @@
 using RaftKv.Node.Limits;
 using RaftKv.Node.Workers;
 using RaftKv.Raft;
+using RaftKv.Storage.Disk;
 
 namespace RaftKv.Node;
 
@@ -15,6 +16,12 @@ internal interface ILocalRaftNode : IRaftNode
 
     /// <inheritdoc cref="HostServices.AppliedBytes"/>
     long AppliedBytes { get; }
+
+    /// <summary>The member's data directory.</summary>
+    IStorageDirectory RootDirectory { get; }
+
+    /// <summary>Stops the member with a fault, without waiting.</summary>
+    void StopWithFault(RaftKvException reason);
 
     /// <summary>Proposes a command that the caller's own queue has admitted, with the ticket's deadline.</summary>
     /// <param name="payload">The command. It is copied before the call returns.</param>

@@ -305,6 +305,10 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
 
     long ILocalRaftNode.AppliedBytes => _runtime.Host.Services.AppliedBytes.Read();
 
+    IStorageDirectory ILocalRaftNode.RootDirectory => _runtime.Host.RootDirectory;
+
+    void ILocalRaftNode.StopWithFault(RaftKvException reason) => _runtime.Post(new Driver.Inputs.FaultInput(reason));
+
     void ILocalRaftNode.SendUrgentDatagram(NodeId to, ReadOnlyMemory<byte> datagram, Func<ReadOnlyMemory<byte>> encodeCopy)
     {
         _runtime.Host.Transport.SendUrgentCopy(to, Group, encodeCopy);

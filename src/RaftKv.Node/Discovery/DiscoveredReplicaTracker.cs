@@ -47,6 +47,10 @@ internal sealed class DiscoveredReplicaTracker(long ownProcessRunId, IPeerFinder
     public bool IsDiscoveryDown(long nowTick) => _hasLookupFailed || (_isLookingUp && nowTick - _lastLookupTick >= LookupTimeoutTicks)
         || (ContactsInRecentLookups(nowTick).Any() && ContactsInRecentLookups(nowTick).All(static contact => contact.ProbeFailureStreak > 0));
 
+    /// <summary>Whether discovery works, and each of its addresses has responded to a probe or failed to.</summary>
+    public bool HasProbedAll(long nowTick) => LookupFailureReason.Length == 0
+        && ContactsInRecentLookups(nowTick).All(static contact => contact.LastProbeResponse is not null || contact.ProbeFailureStreak > 0);
+
     /// <summary>Whether discovery works but does not return this process.</summary>
     public bool IsSelfMissingFromLookup(long nowTick) => !_hasLookupFailed && ContactsInRecentLookups(nowTick).Any()
         && ContactsInRecentLookups(nowTick).All(

@@ -151,6 +151,9 @@ internal sealed class PeerFinder
     public void Step()
     {
         RaftStatus status = _host.Status;
+        _options.RestoredMemberGuard?.Check(
+            status, _host.FindIdentityOverride(status.Configuration) ?? status.Configuration.Identity, ReportsOfDiscoveredReplicas(),
+            _discoveredReplicas.HasProbedAll(_nowTick), _nowTick);
 
         // A follower also needs an outgoing connection to its leader. Otherwise its responses may be going to the leader's old address.
         if (status.Role == Role.Leader || _host.IsConnected(status.Leader))
@@ -170,6 +173,10 @@ internal sealed class PeerFinder
         else
             ResetContacts();
     }
+
+    private IEnumerable<PeerDiscoveryReport> ReportsOfDiscoveredReplicas() => _contacts.All.Where(static contact => contact.IsFoundByOwnDiscovery)
+        .Select(static contact => contact.LastProbeResponse).OfType<PeerDiscoveryReport>()
+        .Where(report => report.ProcessRunId != _options.ProcessRunId);
 
     // Returns the leader's new address, to be probed. The leader records a new address for itself only after a probe has reached it there, and its
     // followers may have connected without probing.

@@ -18,6 +18,9 @@ internal sealed class PeerFinderOptions
     /// <inheritdoc cref="Workers.BootstrapObjectionMonitor.GetObjection"/>
     public Func<string?>? GetBootstrapObjection { get; init; }
 
+    /// <summary>Null unless the node was restored, and has started as the sole voter.</summary>
+    public RestoredMemberGuard? RestoredMemberGuard { get; init; }
+
     /// <summary>The number of entries in the setting <c>Peers</c>, or 0 if the application provides the addresses.</summary>
     public int ConfiguredPeerCount { get; init; }
 

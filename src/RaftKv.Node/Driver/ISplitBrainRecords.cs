@@ -20,6 +20,9 @@ internal interface ISplitBrainRecords
     /// <summary>The refusal that stands unless the list turns out to be outdated, or null.</summary>
     RaftKvException? PendingRefusal { get; }
 
+    /// <summary>Whether a <see cref="Discovery.RestoredMemberGuard"/> still keeps the member from serving.</summary>
+    bool AwaitsDiscovery { get; }
+
     /// <summary>Whether a peer has proved that the list in the damaged log is outdated.</summary>
     bool IsListOutdated { get; }
 

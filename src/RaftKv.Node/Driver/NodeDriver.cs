@@ -245,7 +245,7 @@ internal sealed class NodeDriver
         if (!IsSteady)
         {
             _stopCoordinator.AdvanceClusterShutdown();
-            if (TryEndWaitForPeers() && QuestionsList)
+            if (TryEndWaitForPeers() && _context.Options.Damage.IsNone)
                 CampaignIfSoleVoter();
         }
         ServingDecision serving = Serving;

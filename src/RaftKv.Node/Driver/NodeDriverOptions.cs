@@ -12,6 +12,12 @@ internal sealed class NodeDriverOptions
     /// <summary>This member's ID.</summary>
     public required NodeId Self { get; init; }
 
+    /// <inheritdoc cref="Start.NewStoreChecks.DiffersBetweenMembers"/>
+    public bool AwaitsAllObjections { get; init; }
+
+    /// <inheritdoc cref="Start.NewStoreChecks.RestoresBackup"/>
+    public bool IgnoresOthersObjections { get; init; }
+
     /// <summary>The group. Must match the core's.</summary>
     /// <value>Default 0.</value>
     public GroupId Group { get; init; }

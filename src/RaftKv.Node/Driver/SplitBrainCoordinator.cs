@@ -17,6 +17,7 @@ internal sealed class SplitBrainCoordinator
     private readonly SplitBrainExchange _exchange;
     private volatile OutdatedListGuard? _listGuard;
     private bool _isListRefuted;
+    private bool _awaitsDiscovery;
 
     // Whether the log has recorded the proof, so that a new driver can repair it.
     private bool _isListOutdated;
@@ -26,6 +27,7 @@ internal sealed class SplitBrainCoordinator
         _context = context;
         _membership = membership;
         _records = records;
+        _awaitsDiscovery = records.AwaitsDiscovery;
         _exchange = new SplitBrainExchange(context, records);
         Origins = new OriginGuard(context, records, _exchange);
         if (records.QuestionedSince is { } since)
@@ -35,7 +37,7 @@ internal sealed class SplitBrainCoordinator
     public OriginGuard Origins { get; }
 
     public MemberListCheck ListCheck => _isListOutdated ? MemberListCheck.Outdated
-        : AwaitsRecord || _listGuard is { IsWaiting: true } ? MemberListCheck.Pending
+        : AwaitsRecord || _awaitsDiscovery || _listGuard is { IsWaiting: true } ? MemberListCheck.Pending
         : MemberListCheck.Trusted;
 
     /// <summary>Whether a guard has found a split brain. The member does nothing until that is durable, and then stops or is replaced.</summary>
@@ -75,8 +77,9 @@ internal sealed class SplitBrainCoordinator
     public bool TryEndWait(out Finding finding)
     {
         finding = default;
-        if (AwaitsRecord || ListCheck != MemberListCheck.Pending || !_listGuard!.TryEndWait())
+        if (AwaitsRecord || ListCheck != MemberListCheck.Pending || !(_listGuard?.TryEndWait() ?? !_records.AwaitsDiscovery))
             return false;
+        _awaitsDiscovery = false;
         finding = Finding.StopFor(_records.PendingRefusal);
         if (!_context.Options.Damage.IsNone)
             _listGuard = null;

@@ -22,6 +22,12 @@ internal sealed record NewStoreChecks
     /// <summary>Objects to bootstrapping, because the cluster seems to have existed before. The member may still join it. This may block.</summary>
     public Func<string?>? FindBootstrapObjection { get; init; }
 
+    /// <summary>Whether each member may find another objection, so that a bootstrap also waits for members that are unreachable.</summary>
+    public bool DiffersBetweenMembers { get; init; }
+
+    /// <summary>Whether the new cluster restores a backup before it serves. The objections of other listed members then do not count.</summary>
+    public bool RestoresBackup { get; init; }
+
     /// <summary>Records whether this member becomes the first leader of its cluster.</summary>
     public FirstLeaderMarker? FirstLeader { get; init; }
 }

@@ -11,6 +11,11 @@ namespace RaftKv.Node.Driver;
 public sealed record MemberNotice(GroupId Group, LogIndex Index, bool IsCommitted, Configuration Configuration)
 {
     /// <summary>
+    /// Whether the sender has an empty log and objects to a bootstrap. It says so by stating its initial members as uncommitted.
+    /// </summary>
+    internal bool ObjectsToBootstrap => Index == LogIndex.Zero && !IsCommitted;
+
+    /// <summary>
     /// Whether the sender has a committed configuration without the given node. False at any index if the sender knows no members, because its log is
     /// empty or was discarded.
     /// </summary>

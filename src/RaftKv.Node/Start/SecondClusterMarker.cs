@@ -24,11 +24,10 @@ internal static class SecondClusterMarker
         root.Flush();
     }
 
-    public static RaftKvException CreateError(IStorageDirectory root, NodeId self) => DirectoryErrors.WrongDirectory(
-        DataDirectorySeeder.WasSeeded(root)
-            ? $"Member {self} does not serve the restored cluster in {root.Path}, because a cluster with the same name still runs and lists it as a "
-                + "member. Stop the members of the old cluster permanently, and then start this member again. Keep this directory."
-            : $"Member {self} does not serve the cluster in {root.Path}, in which it is alone, because another cluster with the same name has a "
+    public static RaftKvException CreateError(IStorageDirectory root, NodeId self) => DataDirectorySeeder.WasSeeded(root)
+        ? StartRefusals.BesideOldCluster(root.Path, self, "still runs and lists it as a member")
+        : DirectoryErrors.WrongDirectory(
+            $"Member {self} does not serve the cluster in {root.Path}, in which it is alone, because another cluster with the same name has a "
                 + "leader and lists it as a member. To rejoin that cluster, move the directory aside and keep it, and start the member with an empty "
                 + "one while the other members have a quorum. That loses what only this member has accepted or restored. To keep this cluster "
                 + "instead, give it another name with raftkv force-new-cluster. That loses the other cluster's writes, except those that this "

@@ -77,6 +77,14 @@ internal static class StartRefusals
             + "For a new, empty cluster, give all members other directories.");
     }
 
+    /// <param name="path">The restored directory.</param>
+    /// <param name="self">The restored member.</param>
+    /// <param name="evidence">What shows that the other cluster runs, as the rest of a sentence about that cluster.</param>
+    public static RaftKvException BesideOldCluster(string path, NodeId self, string evidence) => DirectoryErrors.WrongDirectory(
+        $"Member {self} does not serve the restored cluster in {path}, because a cluster with the same name {evidence}. That cluster may have "
+        + "newer data. To rejoin it, move the directory aside and keep it, and start the member with an empty one. To replace it with the restored "
+        + "data, keep this directory. Stop the members of the old cluster permanently, and then start this member again.");
+
     public static RaftKvException SecondLeader(string path, NodeId self, GroupId group, bool sharesHost) => DirectoryErrors.WrongDirectory(
         $"Member {self} does not serve group {group} from {path}, because it has led as the only voter, although its cluster has other voters. Its "
         + "disk has lost flushed data, or is an older copy. The writes that it has accepted since exist only in this directory. "

@@ -30,6 +30,10 @@ internal static class MemberListRules
             list.Members().All(member => list.IsVoter(member) == (member == self.Node)) && IsRecorded(self, list);
     }
 
+    /// <summary>Whether the member can elect itself without another vote, also on a first list that records no disk for it.</summary>
+    public static bool LeadsAlone(MemberIncarnation self, RaftRestore restored, bool hasReceivedFirstList) =>
+        FindSoleVoterSince(self, restored) is not null || FindOwnFirstList(self.Node, restored, hasReceivedFirstList) is { Voters: [_] };
+
     /// <summary>Returns the list with which this directory was bootstrapped, seeded or forced, while that is still in effect.</summary>
     /// <remarks>A log that begins without a list has received all of its lists, except the one of a forced cluster.</remarks>
     public static Configuration? FindOwnFirstList(NodeId self, RaftRestore restored, bool hasReceivedFirstList)

@@ -171,7 +171,10 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             _joinTask = _host.WorkThreads.RunAsync(() => _joinWorker.RunAsync(_stopCancellation.Token));
         _host.Discovery?.Start(new DiscoveryDependencies(
             this, _host.Transport, () => _driverFactory.LastDriverIncarnation, () => _host.IdentityTracker.HasCommittedIdentity(Id), Post,
-            _driverFactory.FindIdentityOverride, () => Driver.QuestionsList, _stopCancellation.Token));
+            _driverFactory.FindIdentityOverride, () => Driver.QuestionsList, _stopCancellation.Token)
+        {
+            RestoredMemberGuard = _driverFactory.SplitBrain.RestoredMemberGuard,
+        });
 
         // Tick at once, so that the core's initial work, such as a sole voter's election, does not wait for the timer.
         Post(TickInput.Instance);
@@ -179,10 +182,10 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             Post(new FaultInput(fault));
     }
 
-    /// <summary>After <see cref="Start"/>, waits for the peers if the start depends on their lists. Closes the group if that fails.</summary>
+    /// <summary>After <see cref="Start"/>, waits for the peers if the start depends on their reports. Closes the group if that fails.</summary>
     /// <exception cref="RaftKvException">The start is refused.</exception>
     public Task ConfirmStartAsync(CancellationToken cancellationToken) =>
-        _driverFactory.SplitBrain is { PendingRefusal: not null } records ? AwaitProofAsync(records, cancellationToken) : Task.CompletedTask;
+        _driverFactory.SplitBrain.WhenStartIsConfirmed is { } proofTask ? AwaitProofAsync(proofTask, cancellationToken) : Task.CompletedTask;
 
     /// <summary>After <see cref="Start"/>, waits until a new group's initial members are durable. Closes the group if that fails.</summary>
     /// <exception cref="RaftKvException">The log cannot be written, so it is unknown whether it has the group.</exception>
@@ -275,12 +278,12 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             await closeStateMachine().InPlace();
     }
 
-    private async Task AwaitProofAsync(SplitBrainRecords records, CancellationToken cancellationToken)
+    private async Task AwaitProofAsync(Task proofTask, CancellationToken cancellationToken)
     {
         // The caller goes on to open a store, which must not delay the loop.
         await DedicatedThreadContext.RunOnNewThreadAsync("RaftKv opening", () =>
-            Task.WaitAny(records.WhenListIsOutdated.OrCanceled(cancellationToken), _driverRunner.WhenStopped)).InPlace();
-        if (records.WhenListIsOutdated.IsCompleted)
+            Task.WaitAny(proofTask.OrCanceled(cancellationToken), _driverRunner.WhenStopped)).InPlace();
+        if (proofTask.IsCompleted)
             return;
         await DisposeAsync().InPlace();
         cancellationToken.ThrowIfCancellationRequested();

@@ -76,6 +76,8 @@ internal sealed class NodeDriverFactory(GroupParts group)
                 FirstLeaderMarker = !_options.UsesDiscovery && restoredState.Last == LogIndex.Zero ? _options.NewStoreChecks.FirstLeader : null,
                 BootstrapObjections = StartFactReader.ReadSetting(_options) == MemberSetting.Listed ? _bootstrapObjections : null,
             },
+            AwaitsAllObjections = _options.NewStoreChecks.DiffersBetweenMembers,
+            IgnoresOthersObjections = _options.NewStoreChecks.RestoresBackup,
             Session = sessionId,
             Time = _host.Scheduler,
             RequestTicks = (int)Math.Ceiling(_options.RequestTimeout / _options.TickInterval),

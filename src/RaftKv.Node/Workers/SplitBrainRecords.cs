@@ -1,8 +1,10 @@
+using RaftKv.Node.Discovery;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Driver.Inputs;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
+using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Workers;
 
@@ -35,7 +37,13 @@ internal sealed class SplitBrainRecords(GroupId group, HostRuntime host, EntrySt
 
     public bool IsListOutdated => log.Repair.IsListOutdated;
 
-    public Task WhenListIsOutdated => _listOutdated.Task;
+    /// <inheritdoc cref="PeerFinderOptions.RestoredMemberGuard"/>
+    public RestoredMemberGuard? RestoredMemberGuard { get; private set; }
+
+    public bool AwaitsDiscovery => RestoredMemberGuard is { WhenCleared.IsCompleted: false };
+
+    /// <summary>Completes when the peers' reports allow the start, and never if they do not. Null if the start does not depend on them.</summary>
+    public Task? WhenStartIsConfirmed => PendingRefusal is null ? RestoredMemberGuard?.WhenCleared : _listOutdated.Task;
 
     public bool HasLedAlone
     {
@@ -56,9 +64,13 @@ internal sealed class SplitBrainRecords(GroupId group, HostRuntime host, EntrySt
         bool hasNetwork = !host.Transport.IsStandalone;
         if (StartFactReader.MayLackVoters(log, Self, hasNetwork))
             QuestionedSince = log.Repair.Damage.ConfigurationsThrough;
+        MemberIncarnation self = new(Self, log.Incarnation(host.Incarnation));
+        if (isIntact && markers.WasRestored && host.Options.UsesDiscovery
+            && MemberListRules.LeadsAlone(self, restored, markers.HasReceivedFirstList))
+            RestoredMemberGuard = new RestoredMemberGuard(Self, RefuseBesideOldCluster);
         if (!isIntact || !MemberListRules.CanBeRefuted(log.LatestConfiguration, hasNetwork))
             return;
-        QuestionedSince = MemberListRules.FindSoleVoterSince(new(Self, log.Incarnation(host.Incarnation)), restored);
+        QuestionedSince = MemberListRules.FindSoleVoterSince(self, restored);
         // The cluster may have grown under an earlier release, which leaves the file.
         HasLedAlone &= QuestionedSince is not null;
     }
@@ -89,6 +101,10 @@ internal sealed class SplitBrainRecords(GroupId group, HostRuntime host, EntrySt
     public void RefuseForOrigin(NodeId leader, GroupOrigin leaderOrigin) => StopAfter(
         _markerFiles.RecordOtherOrigin,
         StartRefusals.OtherOrigin(host.RootDirectory.Path, (Self, Origin), (leader, leaderOrigin), group, sharesHost));
+
+    private void RefuseBesideOldCluster(PeerDiscoveryReport report) => host.WorkThreads.Enqueue(() => host.Loop.Post(
+        group, new FaultInput(StartRefusals.BesideOldCluster(
+            host.RootDirectory.Path, Self, $"has a leader, and its own discovery (Peers) finds it at {report.AdvertisedAddress}"))));
 
     private void StopAfter(Action writeMarker, RaftKvException refusal) => host.LogWriteWorker.EnqueueMarker(() =>
     {

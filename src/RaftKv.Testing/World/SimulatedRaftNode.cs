@@ -3,6 +3,7 @@ using RaftKv.Node;
 using RaftKv.Node.Limits;
 using RaftKv.Node.Threads;
 using RaftKv.Raft;
+using RaftKv.Storage.Disk;
 
 namespace RaftKv.Testing.World;
 
@@ -35,6 +36,8 @@ internal sealed class SimulatedRaftNode(
 
     public long AppliedBytes => Inner.AppliedBytes;
 
+    public IStorageDirectory RootDirectory => Inner.RootDirectory;
+
     bool IRaftNode.IsShortOfSpace => Inner.IsShortOfSpace;
 
     private ILocalRaftNode Inner => innerNode;
@@ -50,6 +53,8 @@ internal sealed class SimulatedRaftNode(
     public ValueTask<CommandResult> ProposeAdmittedAsync(
         ReadOnlyMemory<byte> payload, AdmissionTicket ticket, bool completesOnCommit, CancellationToken cancellationToken) =>
         new(WriteAsync(payload, command => Inner.ProposeAdmittedAsync(command, ticket, completesOnCommit, cancellationToken)));
+
+    public void StopWithFault(RaftKvException reason) => process.RunOrDefer(() => Inner.StopWithFault(reason));
 
     public void CountRefusedWrite() => Inner.CountRefusedWrite();
 

@@ -7,13 +7,13 @@ namespace RaftKv.Node.Driver.Membership;
 
 /// <summary>
 /// Keeps an initial member with an empty log from bootstrapping the group a second time. The member cannot tell a first start from a lost disk, so it
-/// queries the others. While any of them has the group's data, or <see cref="NewStoreChecks"/> objects, this member does not help to elect a member
-/// with an empty log.
+/// queries the others. While any of them has the group's data, or the <see cref="NewStoreChecks"/> of any member object, this member does not help
+/// to elect a member with an empty log.
 /// </summary>
 /// <remarks>
 /// A member's report that it has data stays valid while it is down, because it may have been stopped for a recovery from its data. Only its own
-/// report of an empty log cancels that. Unreachable members are not waited for, so a quorum is enough to bootstrap. Tests: SecondBootstrapTests,
-/// SlowSurvivorTests.
+/// report of an empty log cancels that. The same holds for an objection. Unreachable members are waited for only if they may have an objection of
+/// their own, so otherwise a quorum is enough to bootstrap. Tests: SecondBootstrapTests, SlowSurvivorTests, NewerTruthScenario.
 /// </remarks>
 internal sealed class DuplicateBootstrapGuard
 {
@@ -31,6 +31,7 @@ internal sealed class DuplicateBootstrapGuard
     private readonly SortedSet<NodeId> _membersYetToRespond = [];
     private readonly SortedSet<NodeId> _unreachableMembers = [];
     private readonly SortedSet<NodeId> _membersWithEmptyLog = [];
+    private readonly SortedSet<NodeId> _objectingMembers = [];
 
     // The members that have the group's data, each with an index that is committed there.
     private readonly SortedDictionary<NodeId, LogIndex> _membersWithData = [];
@@ -53,6 +54,9 @@ internal sealed class DuplicateBootstrapGuard
     /// <summary>Why this member does not bootstrap, and the remedy. Null if nothing prevents it.</summary>
     public string? BootstrapBlockedReason { get; private set; }
 
+    /// <summary>Whether this member's own checks object, or have not finished. Its notices tell the other members.</summary>
+    public bool HasObjection { get; private set; }
+
     /// <summary>Handles another node's membership notice.</summary>
     public void OnAnnouncement(NodeId from, MemberNotice announcement)
     {
@@ -63,6 +67,10 @@ internal sealed class DuplicateBootstrapGuard
             _membersWithEmptyLog.Add(from);
         else
             _membersWithEmptyLog.Remove(from);
+        if (announcement.ObjectsToBootstrap && _initialConfiguration.IsMember(from) && !_context.Options.IgnoresOthersObjections)
+            _objectingMembers.Add(from);
+        else
+            _objectingMembers.Remove(from);
         // A recorded incarnation also proves that the sender has data, because incarnations are recorded only after an entry has been committed.
         if (announcement.Index == LogIndex.Zero)
             _membersWithData.Remove(from);
@@ -96,14 +104,17 @@ internal sealed class DuplicateBootstrapGuard
         {
             _membersWithData.Clear();
             _membersYetToRespond.Clear();
+            _objectingMembers.Clear();
         }
+        bool hadObjection = HasObjection;
         UpdateCandidateLogIndexMin();
 
         // Keep announcing the empty log, so that members that start later learn that this member has no data.
-        bool shouldAnnounce = _awaitedMembers.Length > 0 || (_membersWithData.Count > 0 && _context.State.CurrentTick % options.ElectionTicks == 0);
+        bool shouldAnnounce = _awaitedMembers.Length > 0 || HasObjection != hadObjection
+            || (_membersWithData.Count > 0 && _context.State.CurrentTick % options.ElectionTicks == 0);
         if (!shouldAnnounce || core.Leader != NodeId.None || core.Status.Last.Index != LogIndex.Zero)
             return;
-        MemberNotice emptyLogAnnouncement = new(options.Group, LogIndex.Zero, IsCommitted: true, _initialConfiguration);
+        MemberNotice emptyLogAnnouncement = new(options.Group, LogIndex.Zero, IsCommitted: !HasObjection, _initialConfiguration);
         foreach (NodeId member in _initialConfiguration.Members().Except([options.Self]))
             _context.Transport.SendMembers(member, emptyLogAnnouncement);
     }
@@ -111,7 +122,7 @@ internal sealed class DuplicateBootstrapGuard
     private bool HasWaited(int electionTimeouts) => _context.State.CurrentTick >= electionTimeouts * _context.Options.ElectionTicks;
 
     private bool IsStillWaitingFor(NodeId member) => !HasWaited(
-        _context.Host.IsAwaitingHasDataReport(member)
+        _context.Options.AwaitsAllObjections || _context.Host.IsAwaitingHasDataReport(member)
             ? LongWaitElectionTimeouts
             : _unreachableMembers.Contains(member) ? 0 : ResponseWaitElectionTimeouts);
 
@@ -125,20 +136,30 @@ internal sealed class DuplicateBootstrapGuard
         foreach (NodeId memberWithData in _isGuardLifted ? [] : _context.Host.TakeMembersWithData())
             MarkHasData(memberWithData, FirstEntryIndex);
         string? objection = _isGuardLifted || _membersWithData.Count > 0 ? null : _context.Host.FindBootstrapObjection();
+        HasObjection = objection is not null;
         LogIndex candidateLogIndexMin = _membersWithData.Count > 0
             ? _membersWithData.Values.Max()
-            : _awaitedMembers.Length > 0 || objection is not null ? FirstEntryIndex : LogIndex.Zero;
+            : _awaitedMembers.Length > 0 || _objectingMembers.Count > 0 || objection is not null ? FirstEntryIndex : LogIndex.Zero;
         if (candidateLogIndexMin != _candidateLogIndexMin)
             _context.Core.RequireLog(_candidateLogIndexMin = candidateLogIndexMin);
         BootstrapBlockedReason = _membersWithData.Count > 0
             ? DescribeMembersWithData()
             : objection is not null ? $"Member {_context.Options.Self} has no data, and does not bootstrap a cluster, because {objection}."
+            : _objectingMembers.Count > 0 ? DescribeObjectingMembers()
             : _awaitedMembers.Length > 0 && HasWaited(ResponseWaitElectionTimeouts) ? DescribeAwaitedMembers() : null;
     }
 
+    private string DescribeObjectingMembers() =>
+        $"Member {_context.Options.Self} has no data, and does not bootstrap a cluster, because of an objection by "
+        + $"{MemberListFormatter.Format(_objectingMembers)}, whose log has the cause. If the backup target there holds backups, restore them on "
+        + "every member, or use an empty target.";
+
     private string DescribeAwaitedMembers() =>
         $"Member {_context.Options.Self} started with an empty data directory and does not bootstrap a cluster yet, because one may exist at "
-        + $"{MemberListFormatter.Format(_awaitedMembers)}, where connections are accepted but get no response. "
+        + $"{MemberListFormatter.Format(_awaitedMembers)}, "
+        + (_context.Options.AwaitsAllObjections
+            ? "or in a backup folder there. Start all initial members. "
+            : "where connections are accepted but get no response. ")
         + $"It waits for up to {LongWaitElectionTimeouts} election timeouts.";
 
     private string DescribeMembersWithData()

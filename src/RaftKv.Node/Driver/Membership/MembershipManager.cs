@@ -184,7 +184,8 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         if (_pendingChanges.Count > 0)
             _lastCheckedRaftState = default;
         // A member that doubts its removal states its list as uncommitted, so that members with the same list respond too.
-        bool isCommitted = IsConfigurationCommitted(core.Commit) && !IsSelfRemovedBy(_configurationIndex, Configuration);
+        bool isCommitted = IsConfigurationCommitted(core.Commit) && !IsSelfRemovedBy(_configurationIndex, Configuration)
+            && !(_configurationIndex == LogIndex.Zero && DuplicateBootstrapGuard.HasObjection);
         SendAnnouncements(nowTick, core.Leader, isCommitted, transport);
     }
 

@@ -46,7 +46,8 @@ internal sealed class OutdatedListGuard
     public bool IsWaiting { get; private set; } = true;
 
     /// <summary>Whether the member may have accepted writes on the questioned list.</summary>
-    public bool MayHaveServed => _records.HasLedAlone || (!IsWaiting && _options.Damage.IsNone);
+    /// <remarks>A member without peers keeps no record of that. If it waits for discovery, it may still have served before this start.</remarks>
+    public bool MayHaveServed => _records.HasLedAlone || ((!IsWaiting || _initialList.Members().Length == 1) && _options.Damage.IsNone);
 
     /// <summary>Repeats the queries. Returns true when the wait ends. It leaves a first request half of its time.</summary>
     public bool TryEndWait()
@@ -60,7 +61,7 @@ internal sealed class OutdatedListGuard
             else
                 Query(peer);
         }
-        IsWaiting = !hasTimedOut && _awaitedPeers.Count > 0;
+        IsWaiting = _records.AwaitsDiscovery || (!hasTimedOut && _awaitedPeers.Count > 0);
         return !IsWaiting;
     }
 

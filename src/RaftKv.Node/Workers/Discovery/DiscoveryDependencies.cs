@@ -15,4 +15,8 @@ namespace RaftKv.Node.Workers;
 /// <param name="StoppingToken">Cancelled when the node begins to stop.</param>
 internal sealed record DiscoveryDependencies(
     IHostedGroup Group, IHostTransport Transport, Func<long> GetIncarnation, Func<bool> HasCommittedIdentity, Action<NodeInput> PostInput,
-    Func<Configuration, long?> FindIdentityOverride, Func<bool> QuestionsList, CancellationToken StoppingToken);
+    Func<Configuration, long?> FindIdentityOverride, Func<bool> QuestionsList, CancellationToken StoppingToken)
+{
+    /// <inheritdoc cref="Discovery.PeerFinderOptions.RestoredMemberGuard"/>
+    public Discovery.RestoredMemberGuard? RestoredMemberGuard { get; init; }
+}

@@ -69,6 +69,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
             InitialVoterCount = _options.Voters,
             MayBootstrap = _options.MayFound,
             GetBootstrapObjection = new BootstrapObjectionMonitor(_options.NewStoreChecks.FindBootstrapObjection, _host.Scheduler).GetObjection,
+            RestoredMemberGuard = dependencies.RestoredMemberGuard,
             ConfiguredPeerCount = _options.PeerSource is null ? _options.ParsedPeers!.Entries.Count : 0,
             Zone = _options.Zone,
             PodOrdinal = PodOrdinalParser.OrdinalOf(_options),
