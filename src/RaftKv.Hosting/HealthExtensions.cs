@@ -5,6 +5,7 @@ using RaftKv.Hosting.Health;
 using RaftKv.Hosting.Protection;
 using RaftKv.Hosting.Running;
 using RaftKv.Hosting.Settings;
+using RaftKv.Hosting.Setup;
 
 namespace RaftKv.Hosting;
 
@@ -22,8 +23,8 @@ public static class HealthExtensions
     /// check. It is degraded while the store rejects puts or an object has a warning.
     /// <c>raftkv-quorum</c> contacts the leader, and is degraded while a member is unreachable
     /// (<see cref="Node.ClusterHealth"/>). Do not use it as a liveness probe, because a restart does not help. With
-    /// <see cref="StoreOptionsBase.Backup"/>, the additional check <c>raftkv-backup</c> is degraded while backups fail or are overdue. For a store
-    /// with a key, the names are <c>raftkv-KEY-live</c> and so on.
+    /// <see cref="StoreOptionsBase.Backup"/>, the additional check <c>raftkv-backup</c> is degraded while backups fail or are overdue, or have
+    /// stopped because their folder is blank. For a store with a key, the names are <c>raftkv-KEY-live</c> and so on.
     /// </remarks>
     public static IHealthChecksBuilder AddRaftKv(this IHealthChecksBuilder checks, string? key = null)
     {
@@ -32,7 +33,8 @@ public static class HealthExtensions
         string prefix = key is null ? "raftkv" : $"raftkv-{key}";
         checks.Services.AddOptions<HealthCheckServiceOptions>().Configure<IOptionsMonitor<RaftKvOptions>>((checkOptions, options) =>
         {
-            if (options.Get(key ?? Options.DefaultName).Backup is not null)
+            RaftKvOptions storeOptions = options.Get(key ?? Options.DefaultName);
+            if (storeOptions.Backup is not null || storeOptions.EmptySettings.Contains(OptionsReader.BackupFolderKey))
             {
                 checkOptions.Registrations.Add(new HealthCheckRegistration(
                     $"{prefix}-backup", provider => new BackupHealthCheck(builder.GetStore(provider)), HealthStatus.Degraded, ["backup"]));

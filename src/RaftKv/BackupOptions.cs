@@ -14,10 +14,11 @@ public sealed record BackupOptions
     // A string rather than a list, so that record equality compares it by value.
     private string? _parseError;
 
-    /// <summary>The backup folder, or the URL of a bucket. Set either this or <see cref="Target"/>.</summary>
+    /// <summary>The backup folder, the URL of a bucket, or <c>none</c> to turn backups off. Set either this or <see cref="Target"/>.</summary>
     /// <remarks>
-    /// Prefer a folder that all members share, on a different disk than their data. A missing folder is created. <c>s3://bucket/prefix</c> needs the
-    /// package RaftKv.Backups.S3, and <c>https://account.blob.core.windows.net/container/prefix</c> needs RaftKv.Backups.AzureBlobs.
+    /// Prefer a folder that all members share, on a different disk than their data. A member creates the folder only when it first sees
+    /// that path. <c>s3://bucket/prefix</c> needs the package RaftKv.Backups.S3, and <c>https://account.blob.core.windows.net/container/prefix</c>
+    /// needs RaftKv.Backups.AzureBlobs.
     /// </remarks>
     [Setting(CommandLineFlag = "backup-folder", HelpText = "the folder or bucket URL where the leader saves backups; all members should share it")]
     public string? Folder { get; set; }
@@ -63,6 +64,9 @@ public sealed record BackupOptions
     /// <summary>Binds <see cref="Timeout"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Timeout))]
     public IConfigurationSection? TimeoutSection { get => null; set => Timeout = ReadDuration(value, Timeout); }
+
+    /// <summary>Whether backups are turned off on purpose.</summary>
+    internal bool IsOff => string.Equals(Folder, "none", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Lists the options, without any secret in <see cref="Folder"/>.</summary>
     public override string ToString() => $"BackupOptions {{ Folder = {LocalPathValidator.Redact(Folder)}, Target = {Target}, Interval = {Interval}, "

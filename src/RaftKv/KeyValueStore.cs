@@ -85,8 +85,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Small named values that are stored outside the key space, for libraries that build on the store.</summary>
     public StoreRecords Records => _components.Records;
 
-    /// <summary>The status of the cluster's backups, as known on this member. Null without <see cref="StoreOptionsBase.Backup"/>.</summary>
-    public BackupStatus? BackupStatus => _components.Backups?.Status;
+    /// <summary>The status of the cluster's backups, as known on this member.</summary>
+    /// <value>Null if backups are off. If the store has saved backups, a missing <see cref="StoreOptionsBase.Backup"/> is a failure instead.</value>
+    public BackupStatus? BackupStatus => _components.BackupStatus;
 
     /// <summary>The administrative operations that <c>raftkv</c> and the console use.</summary>
     public StoreOperations Operations => _components.Operations;

@@ -174,7 +174,7 @@ public sealed class KeyValueStoreOptions : StoreOptionsBase
     internal IEnumerable<string> Validate() => SectionParser.Errors.Concat(Backup?.ValidationErrors() ?? []).Concat(Restore?.Validate() ?? [])
         .Concat(OptionsPropertyTable<KeyValueStoreOptions>.FindErrors(this).Except(OptionsPropertyTable<MemberOptionsBase>.FindErrors(this)))
         .Append(LocalPathValidator.FindBackupInsideDataError(
-            "Backup:Folder", BucketUrlResolver.PathOrNull(Backup?.Folder), DataDirectory ?? (Storage as OsDirectory)?.Path))
-        .Append(BackupKeyRing.GetValidationError(nameof(BackupEncryptionKey), BackupEncryptionKey, encrypts: Backup is not null))
+            "Backup:Folder", BucketUrlResolver.PathOrNull(EnabledBackup?.Folder), DataDirectory ?? (Storage as OsDirectory)?.Path))
+        .Append(BackupKeyRing.GetValidationError(nameof(BackupEncryptionKey), BackupEncryptionKey, encrypts: EnabledBackup is not null))
         .Append(BackupKeyRing.GetValidationError(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)).OfType<string>();
 }

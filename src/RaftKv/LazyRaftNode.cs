@@ -66,6 +66,9 @@ internal sealed class LazyRaftNode : IStoreNode
     /// <summary>Called when <see cref="OpenAsync"/> has opened the node, before waiting requests continue.</summary>
     public Action? OnOpened { get; set; }
 
+    /// <summary>Called when the node has replayed its log, before it is open. An exception refuses the start.</summary>
+    public Func<ILocalRaftNode, CancellationToken, Task>? CheckBeforeOpening { get; set; }
+
     public TimeProvider Time { get; }
 
     public CallTimeout CallTimeout => field ??= new CallTimeout(Time, _options.RequestTimeout, CreateErrorIfUnavailable);
@@ -267,6 +270,8 @@ internal sealed class LazyRaftNode : IStoreNode
                 },
                 cancellationToken).InPlace();
             await StoreStartupWaiter.WaitForReplayAndRestoreAsync(node, _machine, _options, cancellationToken).InPlace();
+            if (CheckBeforeOpening is { } check)
+                await check(node, cancellationToken).InPlace();
             return node;
         }
         catch
@@ -288,6 +293,8 @@ internal sealed class LazyRaftNode : IStoreNode
         nodeOptions.NewStoreChecks = nodeOptions.NewStoreChecks with
         {
             FindBootstrapObjection = backupCheck is null ? hostCheck : () => hostCheck?.Invoke() ?? backupCheck(),
+            DiffersBetweenMembers = EarlierBackupDetector.ChecksFolder(_options),
+            RestoresBackup = _options.Restore is not null,
             FirstLeader = _options is { HasHistoryOption: false, Restore: null } ? _firstLeader : null,
         };
         return nodeOptions;

@@ -42,6 +42,9 @@ public sealed class RestorePoint
     /// <summary>The backup file that contains the state.</summary>
     internal BackupFileName LastChangeFile => _plan.LastChangeFile;
 
+    /// <summary>When the newest file of the state's history was saved. It is the same for all states of that history.</summary>
+    internal DateTimeOffset NewestBackupTime => _plan.History.NewestChangeFile.CapturedAt;
+
     /// <summary>Finds a state by the names of the backup files.</summary>
     /// <param name="options">The state to find.</param>
     /// <param name="cancellationToken">Cancels this call, and later calls on the result.</param>

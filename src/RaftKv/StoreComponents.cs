@@ -56,8 +56,9 @@ internal sealed class StoreComponents
         Alarms = new StoreAlarms(node, machine, Proposer);
         HistoryMonitor = new HistorySizeMonitor(node, Reader, historyLimitPolicy, Logger);
         Records = new StoreRecords(Reader, Proposer);
-        if (options.Backup is { } backupOptions)
+        if (options.EnabledBackup is { } backupOptions)
             Backups = new BackupScheduler(node, machine, Reader, Records, new BackupSettings(options, backupOptions));
+        node.CheckBeforeOpening = Backups is null ? null : Backups.CheckTargetAtStartAsync;
         FormerMemberCleaner = new FormerMemberRecordCleaner(node, Records);
         _maintenanceScheduler = new MaintenanceScheduler(node, machine, spaceMonitor, HistoryMonitor, Reader, options)
         {
@@ -74,7 +75,7 @@ internal sealed class StoreComponents
         (machine.RevisionSignal.OnStoreReplaced, machine.RevisionSignal.OnClosed) = (Watches.OnStoreReplaced, Watches.OnStoreClosed);
         machine.Compacting += Watches.CacheChangesBeforeCompaction;
         _maintenanceScheduler.OnWitnessTick = Watches.WakeAll;
-        MemberFactsCollector factsCollector = new(node, machine, Reader, options, () => Status, AddDiagnosticFacts, () => Backups?.Status);
+        MemberFactsCollector factsCollector = new(node, machine, Reader, options, () => Status, AddDiagnosticFacts, () => BackupStatus);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, factsCollector);
         machine.Snapshots.OnDiskFull =
             new SnapshotSpaceMonitor(node, machine, Diagnostics.QueryOtherStoreBytesAsync, Logger).OnDiskFull;
@@ -90,7 +91,9 @@ internal sealed class StoreComponents
         node.OnOpened = () =>
         {
             _metrics = new StoreMetrics(
-                machine, Watches, Proposer.Queues.Reporter, () => Leases.ExpiredCount, () => Backups?.Status, options, node.Status.NodeId);
+                machine, Watches, Proposer.Queues.Reporter, () => Leases.ExpiredCount, () => BackupStatus, options, node.Status.NodeId);
+            if (Backups is null && BackupStatus is { Failure: { } failure })
+                BackupLog.SettingMissing(Logger, node.Status.NodeId, failure);
             StoreLogMessages.MemoryDivided(Logger, node.Status.NodeId, Memory);
             Leases.Start();
             SubscribeToErasures();
@@ -124,6 +127,9 @@ internal sealed class StoreComponents
     public StoreRecords Records { get; }
 
     public BackupScheduler? Backups { get; }
+
+    /// <inheritdoc cref="KeyValueStore.BackupStatus"/>
+    public BackupStatus? BackupStatus => Backups?.Status ?? MissingBackupSettingDetector.FindStatus(Reader, _options);
 
     public StoreLeaseService Leases { get; }
 
@@ -238,7 +244,7 @@ internal sealed class StoreComponents
         HasCloseTimedOut = HasCloseTimedOut,
         // A response is in memory twice: as pairs, and encoded.
         ResponseBytesMax = Memory.AnswerBytes / 2,
-        Journal = _options.Backup is null ? null : new MetadataChangeJournal(),
+        Journal = _options.EnabledBackup is null ? null : new MetadataChangeJournal(),
     };
 
     private ObjectHostServices CreateObjectHostServices() => new()
@@ -250,7 +256,7 @@ internal sealed class StoreComponents
         WaiterTaskOptions = Machine.WaiterTaskOptions,
         RequestTimeout = _options.RequestTimeout,
         Logger = Logger,
-        KeepsOldValues = _options.Backup is not null,
+        KeepsOldValues = _options.EnabledBackup is not null,
         WaitUntilOpenAsync = Node.OpenOnDemandAsync,
         GetStoreBytesUsed = () => Machine.Store.UsedBytes,
         GetPendingErasureRevision = () => Machine.Metadata.ErasureRecord.PendingRequestRevision,

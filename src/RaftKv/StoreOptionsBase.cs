@@ -138,6 +138,9 @@ public abstract class StoreOptionsBase : MemberOptionsBase
     /// <remarks>Without <see cref="Restore"/>, no new cluster is bootstrapped while the target holds backups or cannot be read.</remarks>
     public BackupOptions? Backup { get; set; }
 
+    /// <summary>The backup options, unless backups are turned off.</summary>
+    internal BackupOptions? EnabledBackup => Backup is { IsOff: false } ? Backup : null;
+
     /// <summary>Restores a state that <see cref="Backup"/> saved when a new cluster is bootstrapped. Use the same settings on all members.</summary>
     /// <value>Default null: a new cluster starts empty. A cluster that has ever held a key ignores it, so you can leave it set.</value>
     /// <remarks>

@@ -37,7 +37,8 @@ internal sealed class ServerSettings
             (BackupFlagReader.Read<RestoreOptions>(flags, "restore-folder"), BackupKeyFileOptions.ReadKeys(flags));
         DataDirectory = ReadDataDirectory(flags);
         if (LocalPathValidator.FindBackupInsideDataError(
-            "--backup-folder", BucketUrlResolver.PathOrNull(_backupOptions?.Folder), DataDirectory) is { } backupFolderError)
+            "--backup-folder", _backupOptions is { IsOff: false } ? BucketUrlResolver.PathOrNull(_backupOptions.Folder) : null, DataDirectory)
+            is { } backupFolderError)
             throw new SettingsException(backupFolderError);
         ClientListenAddresses = ClientListenAddress.ListFromFlags(flags);
         ListedHosts = flags.GetAllowList("host-whitelist");

@@ -130,8 +130,8 @@ internal sealed class ServerMetrics : IDisposable
         AddGauge("etcd_debugging_mvcc_pending_events_total", "Always 0: nothing is queued for a watch.", _ => 0);
         if (_store.BackupStatus is not null)
         {
-            AddGauge("raftkv_backup_age_seconds", "How old the last good backup is.", _ => _store.BackupStatus!.Age.TotalSeconds);
-            AddGauge("raftkv_backup_failing", "Whether saving backups fails.", _ => _store.BackupStatus!.Failure is null ? 0 : 1);
+            AddGauge("raftkv_backup_age_seconds", "How old the last good backup is.", _ => _store.BackupStatus?.Age.TotalSeconds ?? 0);
+            AddGauge("raftkv_backup_failing", "Whether saving backups fails.", _ => _store.BackupStatus?.Failure is null ? 0 : 1);
         }
         AddGauge("etcd_disk_defrag_inflight", "Always 0: space is reclaimed in the background.", _ => 0);
         Histogram commitDurations = CreateDurationHistogram("etcd_disk_backend_commit_duration_seconds", "How long a batch took in the store.");

@@ -7,7 +7,8 @@ internal sealed class BackupHealthCheck(KeyValueStore store) : IHealthCheck
 {
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
-        BackupStatus status = store.BackupStatus!;
+        if (store.BackupStatus is not { } status)
+            return Task.FromResult(HealthCheckResult.Healthy("Backups are turned off."));
         return Task.FromResult(new HealthCheckResult(
             status is { IsOverdue: false, Failure: null } ? HealthStatus.Healthy : context.Registration.FailureStatus,
             status.ToString(),

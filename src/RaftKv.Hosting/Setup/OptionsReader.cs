@@ -7,6 +7,8 @@ namespace RaftKv.Hosting.Setup;
 /// <summary>Reads a store's or a node's options from a configuration section, and records an error message for each invalid value.</summary>
 internal static class OptionsReader
 {
+    public const string BackupFolderKey = "Backup:Folder";
+
     private const string WholeNumberDescription = "a whole number";
 
     // Low enough for one word of a name that has three.
@@ -50,6 +52,8 @@ internal static class OptionsReader
     {
         options.SectionPath = section.Path;
         options.EmptySettings.UnionWith(FindEmptySettings(section));
+        if (section[BackupFolderKey] == "")
+            options.EmptySettings.Add(BackupFolderKey);
         foreach (IConfigurationSection setting in section.GetChildren())
         {
             if (OptionsByName.TryGetValue(setting.Key, out SettingDescriptor? option))

@@ -26,7 +26,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     public IReadOnlyList<string> FindErrors(Func<KeyValueStoreOptions, IEnumerable<string>> validate, IEnumerable<string> validKeys)
     {
         _errors.AddRange(FindPathErrors());
-        if (options.Backup is not null && BlankBackupKeySetting is { } blankSetting)
+        if (options.EnabledBackup is not null && BlankBackupKeySetting is { } blankSetting)
             _errors.Add(BackupKeyRing.DescribeBlankKey(blankSetting));
         if (_errors.Count > 0)
             return _errors;
@@ -53,7 +53,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
             JoinThrough = ReadAddress(nameof(options.JoinThrough), options.JoinThrough),
             Address = address,
             Certificates = options.Certificates ?? ReadCertificates(loggerFactory),
-            Backup = options.Backup is { } backup ? backup with { Folder = ResolvePathOrUrl(backup.Folder) } : null,
+            Backup = options.EnabledBackup is { } backup ? backup with { Folder = ResolvePathOrUrl(backup.Folder) } : options.Backup,
             Restore = options.Restore is { } restore ? restore with { Folder = ResolvePathOrUrl(restore.Folder) } : null,
             BlankBackupKeySetting = BlankBackupKeySetting,
             LoggerFactory = loggerFactory,

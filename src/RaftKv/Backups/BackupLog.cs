@@ -49,6 +49,9 @@ internal static partial class BackupLog
         + "Check that the target works, and that it is faster than the writes")]
     public static partial void Overdue(ILogger logger, NodeId node, string? target, TimeSpan age);
 
+    [LoggerMessage(700, LogLevel.Warning, "Node {Node} saves no backups. {Failure}")]
+    public static partial void SettingMissing(ILogger logger, NodeId node, string failure);
+
     [LoggerMessage(229, LogLevel.Warning, "Node {Node} and the leader disagree about backup encryption. {Mismatch}")]
     public static partial void KeyMismatch(ILogger logger, NodeId node, string mismatch);
 }

@@ -30,7 +30,7 @@ internal sealed class StoreMetrics : IDisposable
         _meter.CreateObservableCounter("raftkv.watch.reads", () => watchHub.HistoryReadCount, "{read}");
         _meter.CreateObservableGauge("raftkv.store.alarms", () => machine.Metadata.Alarms.Count, "{alarm}");
         _meter.CreateObservableCounter("raftkv.lease.expired", getExpiredLeaseCount, "{lease}");
-        if (options.Backup is not null)
+        if (getBackupStatus() is not null)
         {
             _meter.CreateObservableGauge("raftkv.backup.age", () => getBackupStatus()?.Age.TotalSeconds ?? 0, "s");
             _meter.CreateObservableGauge("raftkv.backup.failing", () => getBackupStatus()?.Failure is null ? 0 : 1, "{failure}");

@@ -27,7 +27,7 @@ public sealed class LostDirectoryTests : IAsyncDisposable
 
         RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync(Single("new")));
 
-        Assert.Matches("holds backups.*Restore:Folder.*Backup:Folder", refusal.Message);
+        Assert.Matches("holds backups.*Backup:Folder.*Restore:Folder", refusal.Message);
         Assert.False(Directory.Exists(PathOf("new")));
         KeyValueStore restored = await OpenAsync(Single("new", new RestoreOptions { Folder = Backups }));
         Assert.Equal("hello", (await restored.GetAsync("greeting"))?.ValueText);

@@ -22,7 +22,7 @@ public sealed class EncryptionTests : IAsyncDisposable
         Requires.BackupEncryption();
         await SaveAsync(null, null, _marker);
         Assert.Contains(_site.Files("*"), path => HasMarker(File.ReadAllBytes(path)));
-        Directory.Delete(_site.Folder, recursive: true);
+        Array.ForEach(_site.Files("*"), File.Delete);
         KeyValueStore store = await OpenAsync(Old, null);
         await Site.SavedAsync(store);
         await Site.PutAsync(store, $"later/{_marker}", _marker);
@@ -117,7 +117,7 @@ public sealed class EncryptionTests : IAsyncDisposable
     {
         Requires.BackupEncryption();
         await SaveAsync(Old, null, "before");
-        Directory.Delete(_site.Folder, recursive: true);
+        Array.ForEach(_site.Files("*"), File.Delete);
 
         await SaveAsync(New, null, "after");
 

@@ -148,7 +148,9 @@ public sealed class LineageTests
             for (int write = 0; write < writes; write++)
                 await Site.PutAsync(unsaved, "key", value);
         }
-        await using KeyValueStore store = await site.OpenAsync(site.Backup, directory: directory);
+        // A single member would stop if its first listing showed the other branch, so the folder is mounted late.
+        UnreliableTarget target = new(new FolderBackupTarget(site.Folder)) { HidesNextListing = true };
+        await using KeyValueStore store = await site.OpenAsync(site.Backup with { Folder = null, Target = target }, directory: directory);
         await Site.SavedAsync(store);
         return await Site.ContentAsync(store);
     }

@@ -1,5 +1,6 @@
 using RaftKv.Backups;
 using RaftKv.Commands;
+using RaftKv.Node;
 using RaftKv.Raft;
 using RaftKv.Testing.World;
 
@@ -49,13 +50,30 @@ public sealed class MissingFolderTests : IDisposable
     [Theory]
     [InlineData(1)]
     [InlineData(100)]
-    public void A_folder_that_stays_missing_gets_a_new_chain_soon_after_the_timeout(int intervalSeconds)
+    public void A_folder_that_stays_empty_gets_a_new_chain_soon_after_the_timeout(int intervalSeconds)
     {
         long unsaved = OpenAndMoveFolder(intervalSeconds);
+        Directory.CreateDirectory(Folder);
 
         RunSeconds(intervalSeconds + 25);
-        Assert.False(Directory.Exists(Folder));
+        Assert.Empty(Directory.GetFiles(Folder));
         RunSeconds(20);
+
+        Assert.Null(Store.BackupStatus!.Failure);
+        Assert.True(CanRestore(unsaved + 1));
+    }
+
+    [Long]
+    [Fact]
+    public void Backups_fail_for_as_long_as_their_folder_is_missing()
+    {
+        long unsaved = OpenAndMoveFolder();
+
+        RunSeconds(60);
+        Assert.Contains(Folder, Store.BackupStatus!.Failure, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(Folder));
+        Directory.CreateDirectory(Folder);
+        RunSeconds(3);
 
         Assert.Null(Store.BackupStatus!.Failure);
         Assert.True(CanRestore(unsaved + 1));
@@ -67,6 +85,7 @@ public sealed class MissingFolderTests : IDisposable
     {
         long unsaved = OpenAndMoveFolder();
         KeyValueStore formerLeader = Store;
+        Directory.CreateDirectory(Folder);
 
         RunSeconds(40);
         _world.Run(new ValueTask<NodeId>(_world.Cluster.Leader!.Requests!.TransferLeadershipAsync()));
@@ -93,7 +112,7 @@ public sealed class MissingFolderTests : IDisposable
     [Fact]
     public void A_new_leader_immediately_creates_a_folder_that_it_has_never_seen()
     {
-        long unsaved = OpenAndMoveFolder(intervalSeconds: 100);
+        long unsaved = OpenAndMoveFolder(intervalSeconds: 100, haveFollowersSeenFolder: false);
 
         RestartLeader();
 
@@ -113,11 +132,16 @@ public sealed class MissingFolderTests : IDisposable
     }
 
     // Returns an unsaved revision, which the next revision overwrites.
-    private long OpenAndMoveFolder(int intervalSeconds = 1)
+    private long OpenAndMoveFolder(int intervalSeconds = 1, bool haveFollowersSeenFolder = true)
     {
         KeyValueStoreOptions options = new() { Backup = new() { Folder = Folder, Interval = TimeSpan.FromSeconds(intervalSeconds) } };
         _world = new StoreWorld(seed: 1, options: options, format: MachineFormat.Newest, libraryFormat: 3);
         _world.Cluster.RunUntil(() => Store.BackupStatus!.LastGood is not null);
+        foreach (SimulatedNode node in _world.Cluster.Nodes.Where(node => haveFollowersSeenFolder && node != _world.Cluster.Leader))
+        {
+            Task checkTask = _world.Store(node).Backups!.CheckTargetAtStartAsync((ILocalRaftNode)node.Requests!, CancellationToken.None);
+            _world.Cluster.RunUntil(() => checkTask.IsCompleted);
+        }
         Directory.Move(Folder, MovedFolder);
         long revision = _world.Run(Store.PutAsync("customer", "secret")).Revision;
         _world.Run(Store.DeleteAsync("customer"));

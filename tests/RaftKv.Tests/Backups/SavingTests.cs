@@ -286,7 +286,7 @@ public sealed class SavingTests
 
     [Long]
     [Fact]
-    public async Task A_deleted_backup_folder_is_recreated_with_a_complete_backup()
+    public async Task A_deleted_backup_folder_gets_a_complete_backup_once_it_is_created_again()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);
@@ -294,6 +294,8 @@ public sealed class SavingTests
         await Site.SavedAsync(store);
 
         Directory.Delete(site.Folder, recursive: true);
+        await Until.True(() => store.BackupStatus!.Failure is not null, "the backups fail");
+        Directory.CreateDirectory(site.Folder);
         await Site.SavedAsync(store);
 
         Assert.Equal(await Site.ContentAsync(store), await Site.ContentAsync(await site.RestoreAsync(site.Newest)));

@@ -9,6 +9,9 @@ internal sealed class UnreliableTarget(IBackupTarget inner) : IBackupTarget
     /// <summary>Runs before each read, with the file's name and the stream's position.</summary>
     public Action<string, long> BeforeRead { get; set; } = static (_, _) => { };
 
+    /// <summary>Whether the next listing is empty.</summary>
+    public bool HidesNextListing { get; set; }
+
     public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
     {
         BeforeRequest("write", name);
@@ -27,7 +30,9 @@ internal sealed class UnreliableTarget(IBackupTarget inner) : IBackupTarget
     public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
     {
         BeforeRequest("list", "");
-        return inner.ListAsync(cancellationToken);
+        bool isHidden = HidesNextListing;
+        HidesNextListing = false;
+        return isHidden ? Task.FromResult<IReadOnlyList<string>>([]) : inner.ListAsync(cancellationToken);
     }
 
     public Task DeleteAsync(string name, CancellationToken cancellationToken)

@@ -15,13 +15,13 @@ internal sealed class FolderBackupTarget(string folder) : IBackupTarget
 
     private readonly string _folder = Path.GetFullPath(folder);
 
-    // Whether the last listing found the folder. If so, a write must not create it again, because that would hide its disappearance.
-    private volatile bool _lastListingFoundFolder;
+    public bool Exists => Directory.Exists(_folder);
+
+    /// <summary>Creates the folder. A write never does, because that would hide a share that is not mounted.</summary>
+    public void Create() => OwnerOnlyFiles.CreateDirectory(_folder);
 
     public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
     {
-        if (!_lastListingFoundFolder)
-            OwnerOnlyFiles.CreateDirectory(_folder);
         string path = Path.Combine(_folder, name);
         try
         {
@@ -57,13 +57,10 @@ internal sealed class FolderBackupTarget(string folder) : IBackupTarget
             throw new IOException($"{_folder} is a file, but backups need a folder.");
         try
         {
-            IReadOnlyList<string> names = [.. Directory.EnumerateFiles(_folder).Select(static path => Path.GetFileName(path))];
-            _lastListingFoundFolder = true;
-            return Task.FromResult(names);
+            return Task.FromResult<IReadOnlyList<string>>([.. Directory.EnumerateFiles(_folder).Select(static path => Path.GetFileName(path))]);
         }
         catch (DirectoryNotFoundException)
         {
-            _lastListingFoundFolder = false;
             return Task.FromResult<IReadOnlyList<string>>([]);
         }
     }

@@ -169,14 +169,18 @@ internal sealed class BootstrapRestoreRunner(
     private async Task RestoreAsync(RestoreOptions restoreOptions, RestoreStreamPosition? resumePosition)
     {
         RestoreProgressReporter reporter = new(_jobRunner.Scheduler, LogStep, Warn);
-        BackupReader reader = new(BackupReader.ResolveTarget(restoreOptions.Folder, restoreOptions.Target), node.Time, reporter, cancellationToken)
-        {
-            DecryptionKeys = restoreOptions.CreateKeyRing().Union(options.CreateBackupKeyRing()),
-        };
+        BackupReader CreateReader(string? folder, IBackupTarget? target) =>
+            new(BackupReader.ResolveTarget(folder, target), node.Time, reporter, cancellationToken)
+            {
+                DecryptionKeys = restoreOptions.CreateKeyRing().Union(options.CreateBackupKeyRing()),
+            };
+        BackupReader reader = CreateReader(restoreOptions.Folder, restoreOptions.Target);
         BackupCatalog catalog = new(reader);
         RestorePlan plan = resumePosition is null
             ? catalog.ChoosePlan(restoreOptions, options.TimeProvider.GetUtcNow())
             : catalog.RebuildInterruptedPlan(resumePosition.LastChangeFile, resumePosition.Revision, resumePosition.HighestKnownRevision);
+        if (resumePosition is null)
+            ContinuedRestoreDetector.ThrowIfContinued(options, plan, CreateReader);
         if (plan.Warning is { } warning)
             Warn(warning);
         LogStep($"restores revision {plan.Revision} of {BackupFileName.ToDisplayString(plan.LastChangeFile.CapturedAt)} from {reader}");

@@ -28,7 +28,10 @@ internal sealed class BackupScheduler : IDisposable
     // Limits how often this member steps down. Otherwise leadership would rotate endlessly if several stores are damaged.
     private static readonly TimeSpan StepDownIntervalMin = TimeSpan.FromMinutes(10);
 
-    private readonly IRaftNode _node;
+    // How long a start waits for the target. If that is too short, the first round repeats the checks.
+    private static readonly TimeSpan StartCheckTimeMax = TimeSpan.FromSeconds(3);
+
+    private readonly LazyRaftNode _node;
     private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
     private readonly BackupSettings _settings;
@@ -38,6 +41,7 @@ internal sealed class BackupScheduler : IDisposable
     private readonly MissingBackupFolderPolicy _missingFolderPolicy;
     private readonly ITimer _timer;
     private readonly Lock _lock = new();
+    private OlderCopyGuard _olderCopyGuard;
     private BackupWriter? _writer;
     private BackupJob? _roundJob;
     private BackupJob? _finalRoundJob;
@@ -57,12 +61,13 @@ internal sealed class BackupScheduler : IDisposable
     // The last gap of an earlier writer. A writer lasts only for one term.
     private volatile string? _earlierGap;
 
-    public BackupScheduler(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
+    public BackupScheduler(LazyRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
     {
         (_node, _machine, _reader, _settings, _lastObservedSuccess) = (node, machine, reader, settings, (null, settings.MonotonicTimestamp));
         _jobRunner = new BlockingJobRunner(node.Time);
         _keyMismatchMonitor = new BackupKeyMismatchMonitor(node, settings, _jobRunner, RefreshState);
         _missingFolderPolicy = new MissingBackupFolderPolicy(settings, node.Time);
+        _olderCopyGuard = new OlderCopyGuard(settings, _missingFolderPolicy, _jobRunner);
         _createWriter = () => new BackupWriter(node, machine, reader, records, settings, _jobRunner, _missingFolderPolicy);
         TimeSpan period = settings.Interval / 2 < TickIntervalMax ? settings.Interval / 2 : TickIntervalMax;
         _timer = node.Time.CreateTimer(static self => ((BackupScheduler)self!).OnTimer(), this, period, period);
@@ -107,6 +112,32 @@ internal sealed class BackupScheduler : IDisposable
     }
 
     private TimeSpan OverdueAge => (IntervalsUntilOverdue * _settings.Interval) + _settings.Timeout;
+
+    /// <summary>Checks the target before the store serves. A target that fails or hangs does not prevent the start.</summary>
+    /// <param name="node">The member, which is running but may not be open for requests yet.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="RaftKvException">The directory is an older copy (<see cref="OlderCopyGuard"/>).</exception>
+    public async Task CheckTargetAtStartAsync(ILocalRaftNode node, CancellationToken cancellationToken)
+    {
+        // A start that has failed can be repeated, and then decides again.
+        _olderCopyGuard = new OlderCopyGuard(_settings, _missingFolderPolicy, _jobRunner);
+        StoreReader reader = new(_machine, node);
+        BackupJob job = new(_settings.Target, _settings.EncryptionKeys, reader, _jobRunner);
+        job.Start(() => CheckTargetAsync(node, reader, job));
+        await job.Completion!.WhenEnded().OrTimedOut(StartCheckTimeMax, _jobRunner.Scheduler, cancellationToken).WhenEnded().InPlace();
+        if (job.Completion is { IsCompletedSuccessfully: false })
+        {
+            job.CloseView();
+            _ = _jobRunner.Run(() =>
+            {
+                job.Cancel();
+                return WaitForJobsAsync([job]);
+            });
+        }
+        cancellationToken.ThrowIfCancellationRequested();
+        if (_olderCopyGuard.Refusal is { } refusal)
+            throw refusal;
+    }
 
     /// <summary>Makes a round due now, if this member is the leader.</summary>
     public void RequestImmediateBackup()
@@ -206,7 +237,7 @@ internal sealed class BackupScheduler : IDisposable
         TrackLeader(status);
         // Without a quorum, a file can be saved but not recorded in the backup state. A restore still finds it.
         long savedRevision = Math.Max(Math.Max(1, _lastKnownState.LastSuccessRevision), _writer?.NewestRestorableRevision ?? 0);
-        if (_wasLastLeader && _machine.RevisionSignal.Revision is var revision && revision > savedRevision)
+        if (_wasLastLeader && _olderCopyGuard.Refusal is null && _machine.RevisionSignal.Revision is var revision && revision > savedRevision)
             BackupLog.LastUnsaved(_settings.Logger, status.NodeId, savedRevision + 1, revision);
     }
 
@@ -382,12 +413,20 @@ internal sealed class BackupScheduler : IDisposable
                 && lastChangeFile.Revision >= _machine.Store.CompactedRevision;
     }
 
+    private async Task CheckTargetAsync(ILocalRaftNode node, StoreReader reader, BackupJob job)
+    {
+        _missingFolderPolicy.CreateFolderIfNew(node.RootDirectory);
+        await _olderCopyGuard.CheckAsync(node, reader, job).InPlace();
+    }
+
     private async Task RunRoundAsync(BackupWriter writer, BackupJob job, bool isFinalRound)
     {
         TraceSuppressor.Suppress();
         bool isStoreDamaged;
         try
         {
+            if (_node.ConcreteNode is { } node)
+                await CheckTargetAsync(node, _reader, job).InPlace();
             _lastKnownState = await writer.RunRoundAsync(job, isFinalRound).InPlace();
             (isStoreDamaged, _earlierGap) = (writer.HasFoundStoreDamage, writer.LastGap ?? _earlierGap);
         }

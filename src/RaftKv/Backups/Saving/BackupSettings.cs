@@ -24,6 +24,12 @@ internal sealed class BackupSettings(KeyValueStoreOptions storeOptions, BackupOp
     /// <inheritdoc cref="KeyValueStoreOptions.MayBeRestoreDrill"/>
     public bool MayBeRestoreDrill { get; } = storeOptions.MayBeRestoreDrill;
 
+    /// <inheritdoc cref="Node.Start.NewStoreChecks.SettingPrefix"/>
+    public string SettingPrefix { get; } = storeOptions.NewStoreChecks.SettingPrefix;
+
+    /// <inheritdoc cref="ContinuedRestoreMarker.DigestOf"/>
+    public uint? RestoreSettingsDigest { get; } = ContinuedRestoreMarker.DigestOf(storeOptions);
+
     public ILogger Logger { get; } = StoreLogMessages.CreateLogger(storeOptions);
 
     /// <summary>The wall-clock time, truncated to milliseconds as in file names.</summary>

@@ -21,6 +21,10 @@ internal sealed class BackupStateRepository(
 
     public Term Term { get; } = node.Status.Raft.Term;
 
+    /// <summary>Returns the lower 32 bits of the IDs of a cluster's histories.</summary>
+    public static uint HashOfCluster(string clusterId, RaftNodeStatus status) =>
+        Crc32C.Compute(Encoding.UTF8.GetBytes($"{clusterId} {status.Raft.Configuration.Identity:x}"));
+
     /// <summary>
     /// Reads the state. Starts a new history if the cluster's identity or name has changed, as after a restore or a forced recovery.
     /// </summary>
@@ -30,7 +34,7 @@ internal sealed class BackupStateRepository(
             reader.Read(static view => (BackupState.Read(view), view.GetBlob(ClusterBlobName), view.CompactedRevision));
         bool hasSameClusterId = clusterRecord is not null
             && StoredRecordTable.Decode(ClusterRecordName, clusterRecord).Value.Span.SequenceEqual(_clusterIdBytes);
-        uint clusterHash = Crc32C.Compute(Encoding.UTF8.GetBytes($"{settings.ClusterId} {node.Status.Raft.Configuration.Identity:x}"));
+        uint clusterHash = HashOfCluster(settings.ClusterId, node.Status);
         if (state.HistoryId == 0 || (uint)state.HistoryId != clusterHash)
         {
             ulong lineageId = (state.HistoryId != 0 ? state.HistoryId : (ulong)node.DrawNumber()) >> 32;

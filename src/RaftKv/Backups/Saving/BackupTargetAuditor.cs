@@ -46,6 +46,12 @@ internal sealed class BackupTargetAuditor(BackupJob job, StoreReader reader, IRe
         if (newestChangeFile.Revision == storeRevision && IsChainComplete && newestChangeFile.ParentId != state.LastChangeFile!.Id
             && (newestChangeFile.ParentId == 0 || newestChangeFile.ParentId != state.LastChangeFile.ParentId))
             return true;
+        return await HasDifferentWritesAsync().InPlace();
+    }
+
+    /// <summary>Whether the history's unrecorded files have other writes than the store, for the same revisions.</summary>
+    public async Task<bool> HasDifferentWritesAsync()
+    {
         MvccReadTransaction view = job.OpenView(static store => store.BeginRead());
         foreach (BackupFileName unrecordedFile in History.ChangeFiles
             .Where(file => file.Revision > Math.Max(Math.Max(LastSavedRevision, view.CompactedRevision), file.FromRevision))
@@ -66,7 +72,8 @@ internal sealed class BackupTargetAuditor(BackupJob job, StoreReader reader, IRe
     public IEnumerable<string> AbandonedPartialFiles(BackupFileName? fileInProgress) => fileNames.Where(
         name => name.EndsWith(FolderBackupTarget.PartialSuffix, StringComparison.Ordinal)
         && name[..^FolderBackupTarget.PartialSuffix.Length] is var finalName && finalName != fileInProgress?.ToString()
-        && (BackupFileName.Parse(finalName)?.HistoryId ?? HistoryReplacementMarker.Parse(finalName)?.HistoryId) == state.HistoryId);
+        && (BackupFileName.Parse(finalName)?.HistoryId ?? HistoryReplacementMarker.Parse(finalName)?.HistoryId
+            ?? ContinuedRestoreMarker.Parse(finalName)?.HistoryId) == state.HistoryId);
 
     private async Task<Stream?> OpenUnlessArchivedAsync(BackupFileName name)
     {

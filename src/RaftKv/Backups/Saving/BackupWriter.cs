@@ -1,5 +1,6 @@
 using RaftKv.Calls;
 using RaftKv.Commands;
+using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Node.Threads;
 using RaftKv.Raft;
@@ -241,7 +242,7 @@ internal sealed class BackupWriter
 
     private async Task<(BackupState State, BackupTargetAuditor Audit)> AuditTargetAsync(BackupJob job, BackupState state, bool isFinalRound)
     {
-        IReadOnlyList<string> names = await job.ListFiles();
+        IReadOnlyList<string> names = await _missingFolderPolicy.ListFilesAsync(job, state).InPlace();
         _missingFolderPolicy.ThrowIfOutage(names, state, isErasurePending: _machine.Metadata.ErasureRecord.PendingRequestRevision > 0, isFinalRound);
         (_roundsSinceAudit, _roundsPerAuditWhileBusy) = (0, Math.Min(RoundsPerTargetAuditMax, names.Count / ListedFilesPerRound));
         BackupTargetAuditor auditor = new(job, _reader, names, state);
@@ -261,6 +262,9 @@ internal sealed class BackupWriter
                 await job.WriteAndVerifyFileAsync(marker.ToString(), []).InPlace();
             state = state with { ReplacedHistoryId = 0, LastRevisionBeforeFork = 0 };
         }
+        if (_settings.RestoreSettingsDigest is { } digest && _reader.Read(StoredRecordTable.ReadRestoreRecord).Revision > 0
+            && new ContinuedRestoreMarker(state.HistoryId, digest).ToString() is var restoreMarkerName && !names.Contains(restoreMarkerName))
+            await job.WriteAndVerifyFileAsync(restoreMarkerName, []).InPlace();
         if (!auditor.IsChainComplete)
         {
             if (state.LastFullBackup is not null)
