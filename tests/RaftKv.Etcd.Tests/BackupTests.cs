@@ -107,7 +107,8 @@ public sealed class BackupTests : IAsyncDisposable
 
         Assert.Contains("members at once", await RefusalAsync([.. restore, "--members=1=a:1,2=b:1", "--node-id=1"]), StringComparison.Ordinal);
         Assert.Contains("has no state of 2001-", await RefusalAsync([.. restore, "--time=2001-01-01T00:00:00Z"]), StringComparison.Ordinal);
-        Assert.Equal(2 + StoreRecovery.RevisionBump, (long?)JsonNode.Parse(await Tool.SucceedAsync([.. restore, "-o", "json"]))!["revision"]);
+        long revision = (long)JsonNode.Parse(await Tool.SucceedAsync([.. restore, "-o", "json"]))!["revision"]!;
+        Assert.InRange(revision, 2 + StoreRecovery.RevisionBump, 2 * StoreRecovery.RevisionBump);
         Assert.Contains("already", await RefusalAsync(restore), StringComparison.Ordinal);
         await using (KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = data }))
             Assert.NotNull(await store.GetAsync("key"));

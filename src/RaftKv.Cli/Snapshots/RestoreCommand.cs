@@ -68,8 +68,8 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
 
     private readonly Option<long?> _revisionBumpOption = new("--bump-revision")
     {
-        Description = $"how far to raise the revision, so that no client sees a revision twice; default {StoreRecovery.RevisionBump}; "
-            + "0 keeps the revision and the history, as etcd does",
+        Description = $"how far to raise the revision, so that no client sees a revision twice; default {StoreRecovery.RevisionBump}, "
+            + "and more with the backup's age unless --name or --node-id is given; 0 keeps the revision and the history, as etcd does",
     };
 
     private readonly Option<bool> _markCompactedOption = new("--mark-compacted")
@@ -77,6 +77,9 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
         Description = "required with --bump-revision: marks the earlier history as compacted",
     };
     private readonly Option<string> _formatOption = CommandOutputWriter.CreateFormatOption();
+
+    // Chosen once, because it depends on the time and all members need the same.
+    private long _revisionBump;
 
     public Command Create()
     {
@@ -97,6 +100,7 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
                 && parsed.GetValue(_revisionBumpOption) is { } bump && bump > 0 != parsed.GetValue(_markCompactedOption))
                 throw new SettingsException("--bump-revision and --mark-compacted must be given together");
             RestorePoint? restorePoint = _backupFolderCommands.FindRestorePoint(parsed, source, output, cancellationToken);
+            _revisionBump = ChooseRevisionBump(parsed, restorePoint);
             try
             {
                 (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_embeddedOption)
@@ -117,7 +121,11 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
         return keyFileOptions.AddTo(command);
     }
 
-    private long GetRevisionBump(ParseResult parsed) => parsed.GetValue(_revisionBumpOption) ?? StoreRecovery.RevisionBump;
+    // Members that are restored by separate runs must begin at the same revision.
+    private long ChooseRevisionBump(ParseResult parsed, RestorePoint? restorePoint) => parsed.GetValue(_revisionBumpOption)
+        ?? (parsed.GetValue(_nameOption) is null && parsed.GetValue(_nodeIdOption) is null
+            ? RevisionBumpPolicy.ForAge(restorePoint, TimeProvider.System.GetUtcNow())
+            : StoreRecovery.RevisionBump);
 
     private void ValidateFlags(ParseResult parsed)
     {
@@ -166,15 +174,15 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
         {
             foreach ((EtcdMemberInfo member, string directory) in members.Zip(directories))
                 revision = BackupFolderCommands.CreateServerDirectory(
-                    directory, member, members, options => RestoreStoreFromBackupFolder(parsed, restorePoint, options));
+                    directory, member, members, options => RestoreStoreFromBackupFolder(restorePoint, options));
             if (WalDirectoryLocator.GetLogSubfolderPath(folder, parsed.GetValue(_walDirectoryOption)) is { } logPath)
                 OwnerOnlyFiles.CreateDirectory(logPath);
         });
         return (directories, revision);
     }
 
-    private long RestoreStoreFromBackupFolder(ParseResult parsed, RestorePoint restorePoint, KeyValueStoreOptions options) => restorePoint.Restore(
-        options, GetRevisionBump(parsed), (done, total) => output.ShowProgress("restoring", done, total));
+    private long RestoreStoreFromBackupFolder(RestorePoint restorePoint, KeyValueStoreOptions options) => restorePoint.Restore(
+        options, _revisionBump, (done, total) => output.ShowProgress("restoring", done, total));
 
     private async Task<IReadOnlyList<string>> RestoreServersFromFileAsync(ParseResult parsed, string file, CancellationToken cancellationToken)
     {
@@ -188,7 +196,7 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
             ? await TemporaryEtcdSnapshot.CreateAsync(file, cancellationToken)
             : null;
         using EtcdSnapshotFile etcdSnapshot = EtcdSnapshotFile.Open(
-            convertedSnapshot?.SnapshotPath ?? file, !parsed.GetValue(_skipHashCheckOption), GetRevisionBump(parsed),
+            convertedSnapshot?.SnapshotPath ?? file, !parsed.GetValue(_skipHashCheckOption), _revisionBump,
             (done, total) => output.ShowProgress("checking", done, total));
         void ReportProgress(long done, long total) => output.ShowProgress("restoring", done, total);
         if (selectedMember is null)
@@ -209,7 +217,6 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
     private (IReadOnlyList<string> Directories, long? Revision) RestoreEmbeddedMembers(ParseResult parsed, string file, RestorePoint? restorePoint)
     {
         string folder = parsed.GetValue(_dataDirectoryOption)!;
-        long revisionBump = GetRevisionBump(parsed);
         IReadOnlyDictionary<NodeId, EndPoint> members = ParseEmbeddedMembers(parsed.GetValue(_membersOption) ?? "");
         NodeId[] nodeIds = parsed.GetValue(_nodeIdOption) is { } nodeId
             ? [new NodeId(nodeId)]
@@ -238,9 +245,9 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
                 Listen = members.Count > 0 ? new IPEndPoint(IPAddress.Loopback, 0) : null,
             };
             using FileStream? backup = isStoreBackupFile ? File.OpenRead(file) : null;
-            revision = restorePoint is not null ? RestoreStoreFromBackupFolder(parsed, restorePoint, options)
-                : backup is null ? EtcdTakeover.Restore(etcdSnapshot!, options, revisionBump)
-                : StoreRecovery.Restore(options, backup, revisionBump);
+            revision = restorePoint is not null ? RestoreStoreFromBackupFolder(restorePoint, options)
+                : backup is null ? EtcdTakeover.Restore(etcdSnapshot!, options, _revisionBump)
+                : StoreRecovery.Restore(options, backup, _revisionBump);
         });
         output.ShowProgress("restoring", nodeIds.Length, nodeIds.Length);
         return (directories, revision);

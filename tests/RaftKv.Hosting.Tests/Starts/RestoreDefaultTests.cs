@@ -82,6 +82,30 @@ public sealed class RestoreDefaultTests : IDisposable
         Assert.Equal(saved + bump + 1, await PutOnServerAsync($"--data-dir={PathOf("new")}"));
     }
 
+    [Theory]
+    [InlineData("backups")]
+    [InlineData("file")]
+    public async Task A_second_restore_of_a_backup_by_the_tool_repeats_no_revision_of_the_first(string source)
+    {
+        await SaveAsync(key: null);
+        long lastRevision = await RestoreAndWriteAsync("first", writes: 20);
+        File.SetLastWriteTimeUtc(PathOf("file"), TimeProvider.System.GetUtcNow().UtcDateTime);
+
+        Assert.InRange(await RestoreAndWriteAsync("second", writes: 1), lastRevision + 1, 1L << 53);
+
+        async Task<long> RestoreAndWriteAsync(string directory, int writes)
+        {
+            (int exitCode, string output) = await RunToolAsync(
+                ["snapshot", "restore", PathOf(source), "--embedded", $"--data-dir={PathOf(directory)}"]);
+            Assert.True(exitCode == 0, output);
+            await using KeyValueStore store = await KeyValueStore.OpenAsync(
+                new() { DataDirectory = PathOf(directory), LogSegmentBytes = 65536, RequestTimeout = Until.WaitLimit });
+            for (int write = 1; write < writes; write++)
+                await store.PutAsync("k", "v");
+            return (await store.PutAsync("k", "v")).Revision;
+        }
+    }
+
     [Long]
     [Fact]
     public async Task The_flag_force_new_cluster_raises_the_revision_only_when_it_drops_another_voter()
