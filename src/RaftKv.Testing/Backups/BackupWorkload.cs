@@ -167,6 +167,7 @@ internal sealed class BackupWorkload
         new RestoreChecker(Environment, _random).CheckAll(sampleCount: 4);
         using DisasterRecoveryScenario scenario = new(Environment, _random, _areObjectsIntact);
         scenario.Run(checkRestored);
+        NewerTruthScenario.Run(Environment.Target, _random.Fork("newer truth"));
     }
 
     private void ScheduleFaultEnd(string millis, Action endFault)

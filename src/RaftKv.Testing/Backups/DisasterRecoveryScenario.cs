@@ -196,15 +196,39 @@ internal sealed class DisasterRecoveryScenario(SimulatedBackupEnvironment origin
         for (int backupsLeft = 1 + random.Next(2); backupsLeft > 0; backupsLeft--)
         {
             RunRandomWrites();
+            PutRandomValue();
             CurrentCluster.WaitForBackup();
         }
         CurrentCluster.Dispose();
+        RequireOlderCopyStopped(files, ledger.Copy());
+
+        // The copy continues if the newer files appear only after its first listing.
         _currentCluster = new RestoredCluster(ClusterId, files, ledger, CurrentCluster.Environment, random)
         {
             HasGeneratedId = CurrentCluster.HasGeneratedId,
         };
+        originalEnvironment.Target.HidesNextListing = true;
+        if (!CurrentCluster.CheckTargetAtStart())
+            throw new SimulationException("Restore: a member with an empty target was refused.");
         for (int writesLeft = random.Next(3); writesLeft > 0; writesLeft--)
             RunRandomWrites();
+    }
+
+    // If the target fails during the start, the copy serves until its first listing. Its writes then must not hide that it is older.
+    private void RequireOlderCopyStopped(IReadOnlyDictionary<string, byte[]> files, ExpectedStateLedger ledger)
+    {
+        SimulatedBackupTarget target = originalEnvironment.Target;
+        using RestoredCluster copy = new(ClusterId, files, ledger, CurrentCluster.Environment, random);
+        (int fileCount, bool isTargetDown) = (target.AllWrittenFiles.Count, random.Chance(0.5));
+        target.ActiveFaultName = isTargetDown ? "refuses" : null;
+        if (copy.CheckTargetAtStart() != isTargetDown)
+            throw new SimulationException(isTargetDown ? "Restore: a failing target prevents a start." : "Restore: an older copy is opened.");
+        for (int writesLeft = isTargetDown ? random.Next(20) : 0; writesLeft > 0; writesLeft--)
+            copy.RunUntilComplete(copy.Store.PutAsync("meanwhile", "").AsTask());
+        target.ActiveFaultName = null;
+        copy.Environment.Cluster.RunUntil(() => !copy.Node.IsWorking || target.AllWrittenFiles.Count > fileCount);
+        if (target.AllWrittenFiles.Count > fileCount)
+            throw new SimulationException("Restore: an older copy of a single member saves beside newer backups.");
     }
 
     private void CheckFinalBackupAndRestart()

@@ -1,4 +1,5 @@
 using RaftKv.Backups;
+using RaftKv.Node;
 using RaftKv.Objects;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
@@ -112,6 +113,14 @@ internal sealed class RestoredCluster : IDisposable
         Node.Start();
         Environment.Cluster.RunUntil(() => Node.Requests!.Status is { Raft: { Role: Role.Leader, Configuration.Identity: not 0 } raft } status
             && status.ActiveFormat == Node.ProcessSupportedFormats.Max && raft.Applied == raft.Last.Index);
+    }
+
+    /// <summary>Runs the check with which a store opens. Returns whether the store may serve.</summary>
+    public bool CheckTargetAtStart()
+    {
+        Task checkTask = Store.Backups!.CheckTargetAtStartAsync((ILocalRaftNode)Node.Requests!, CancellationToken.None);
+        Environment.Cluster.RunUntil(() => checkTask.IsCompleted);
+        return checkTask.Exception is null;
     }
 
     public void RunUntilComplete(Task task)

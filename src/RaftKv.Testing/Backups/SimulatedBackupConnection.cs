@@ -38,8 +38,12 @@ internal sealed class SimulatedBackupConnection(SimulatedBackupEnvironment envir
 
     public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) => SimulateRequestAsync(() => Target.Open(name));
 
-    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
-        SimulateRequestAsync<IReadOnlyList<string>>(() => [.. Target.Files.Keys.Except(OmittedNames)]);
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
+    {
+        bool isHidden = Target.HidesNextListing;
+        Target.HidesNextListing = false;
+        return SimulateRequestAsync<IReadOnlyList<string>>(() => isHidden ? [] : [.. Target.Files.Keys.Except(OmittedNames)]);
+    }
 
     public Task DeleteAsync(string name, CancellationToken cancellationToken)
     {

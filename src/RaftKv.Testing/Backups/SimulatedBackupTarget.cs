@@ -20,6 +20,9 @@ internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTa
     /// </summary>
     public string? ActiveFaultName { get; set; }
 
+    /// <summary>Whether the next listing by a member is empty, as that of a mount point is before its share is mounted.</summary>
+    public bool HidesNextListing { get; set; }
+
     /// <summary>Whether a file was ever garbled, truncated, archived or lost, so that a restore may be refused because of it.</summary>
     public bool WasAnyFileDamaged { get; set; }
 

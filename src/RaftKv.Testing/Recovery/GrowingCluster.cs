@@ -87,14 +87,15 @@ internal sealed class GrowingCluster
     }
 
     /// <summary>As <see cref="Seed"/>, but only empties the directory, and returns the call that prepares it.</summary>
-    public static Action PrepareSeeding(SimulatedCluster cluster, SimulatedNode node, SimulatedNode? source)
+    /// <remarks>The new cluster has the given number of members, or as many as the simulated one.</remarks>
+    public static Action PrepareSeeding(SimulatedCluster cluster, SimulatedNode node, SimulatedNode? source, int? members = null)
     {
         RaftNodeOptions running = node.ProcessOptions!;
         DeleteDirectory(node);
         SimulatedClusterOptions withoutPeers = new()
         {
             Seed = cluster.Options.Seed,
-            Members = cluster.Options.Members,
+            Members = members ?? cluster.Options.Members,
             OpenMachine = cluster.Options.OpenMachine,
             ForcedClusterId = cluster.Options.ForcedClusterId,
         };

@@ -116,6 +116,9 @@ internal sealed class SimulatedClusterOptions
     /// <inheritdoc cref="Node.Start.NewStoreChecks"/>
     internal Node.Start.NewStoreChecks NewStoreChecks { get; init; } = new();
 
+    /// <summary>Returns a member's own checks, which replace <see cref="NewStoreChecks"/>.</summary>
+    internal Func<NodeId, Node.Start.NewStoreChecks>? NewStoreChecksOf { get; init; }
+
     /// <summary>The options of a member's process. Timeouts that this class does not set have their default number of ticks.</summary>
     internal RaftNodeOptions CreateNodeOptions(
         SimulatedNode node, bool isInitialMember, TimeProvider scheduler, INodeTestHooks? testHooks, Func<TransportSetup, ITransport>? openTransport,
@@ -130,7 +133,7 @@ internal sealed class SimulatedClusterOptions
             StoreRecovery = ForcedClusterId is null ? null : ForcedClusterStore.CreateNodeOptions(new()).StoreRecovery,
             Storage = node.Disk.Root,
             LogDirectory = node.LogDirectory,
-            NewStoreChecks = NewStoreChecks,
+            NewStoreChecks = NewStoreChecksOf?.Invoke(node.Id) ?? NewStoreChecks,
             Members = Enumerable.Range(1, isInitialMember && Peers is null ? Members : 0).Select(static id => new NodeId(id))
                 .ToDictionary(static id => id, SimulatedCluster.AddressOf),
             JoinsExisting = !isInitialMember && Peers is null,

@@ -23,6 +23,9 @@ internal sealed class SimulatedPeerDirectory(SimulatedCluster cluster, PeersSett
         set => _faults = settings.IsTranslated ? new DiscoveryFaults(value.FailureChance, 0, false, false) : value;
     }
 
+    /// <summary>Whether lookups also return the leader of another cluster.</summary>
+    public bool ShowsStranger { get; set; }
+
     private string AnchorAddress => AddressOf(cluster.Nodes.First(static node => !node.IsRetired).Id) ?? "";
 
     /// <summary>Returns the address of a node's current or last process, or null if it has never started.</summary>
@@ -71,6 +74,8 @@ internal sealed class SimulatedPeerDirectory(SimulatedCluster cluster, PeersSett
                 where entry.StartMicros <= atMicros && atMicros < entry.EndMicros
                 where (!Faults.HasIslands || entry.Node.Value % 2 == asker.Value % 2) && !_random.Chance(Faults.OmissionChance)
                 select entry.Address;
+            if (ShowsStranger)
+                shownAddresses = shownAddresses.Append(SimulatedPeersTransport.StrangerAddress);
             onCompleted([.. shownAddresses.Append(AnchorAddress).Where(static address => address.Length > 0).Distinct()], "");
         });
 

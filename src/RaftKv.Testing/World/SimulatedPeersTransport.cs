@@ -12,7 +12,7 @@ namespace RaftKv.Testing.World;
 /// </summary>
 internal sealed class SimulatedPeersTransport : SimulatedTransport, IDiscoveryNetwork
 {
-    /// <summary>The address of a member of another deployment. Discovery never shows it.</summary>
+    /// <summary>The address of a member of another deployment. Discovery shows it only if a scenario says so.</summary>
     public const string StrangerAddress = "10.0.9.9:7001";
 
     private const long RedialMicros = 100_000;
