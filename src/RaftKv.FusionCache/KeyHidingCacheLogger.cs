@@ -20,6 +20,7 @@ internal sealed class KeyHidingCacheLogger(GuardedLogger<FusionCache> inner) : I
 
     [SuppressMessage("Usage", "CA2254", Justification = "The template is one of FusionCache's constants.")]
     [SuppressMessage("Performance", "CA1848", Justification = "The template is one of FusionCache's constants.")]
+    [SuppressMessage("Performance", "CA1873", Justification = "FusionCache calls this only after IsEnabled.")]
     public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
     {
         if (logLevel < LogLevel.Warning)

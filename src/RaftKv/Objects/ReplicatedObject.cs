@@ -173,10 +173,12 @@ public sealed class ReplicatedObject<TState> : IDisposable
             byte[] bytes = _codec.SerializeCommand(command);
             AmbientContext.Clear();
             ICommand<TState> commandCopy = _codec.DeserializeCommand(bytes, isFromThisBuild: true);
-            return commandCopy.GetType() == command.GetType()
-                ? (bytes, commandCopy)
-                : throw new InvalidDataException(
+            if (commandCopy.GetType() != command.GetType())
+            {
+                throw new InvalidDataException(
                     $"The command {command.GetType().Name} is deserialized as a different type, {commandCopy.GetType().Name}.");
+            }
+            return _codec.FindLoss(command, commandCopy) is { } loss ? throw new InvalidDataException($"{loss}") : (bytes, commandCopy);
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {

@@ -17,6 +17,7 @@ public sealed partial class DirectoryFileTests
         ("LogOwnerFile.cs", 1, ["wal/owner", "wal/owner.next", "wal/owner.new"]),
         ("LostLogGuard.cs", 1, ["log.created"]),
         ("FirstLeaderMarker.cs", 1, ["first-leader"]),
+        ("GitIgnoreFile.cs", 1, [".gitignore"]),
         ("DataDirectory.cs", 1, ["wal/missing.wal.damaged"]),
         ("StateFileLocator.cs", 1, ["store.created"]),
         ("DataDirectorySeeder.cs", 2, ["founding", "restored"]),

@@ -64,6 +64,9 @@ internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : O
         return Deserialize(adaptedJson.WrittenSpan, commandType);
     }
 
+    public override JsonLoss? FindLoss(ICommand<TState> command, ICommand<TState> copy) =>
+        JsonLossCheck.Find(command, contract.CommandsByType[command.GetType()].TypeInfo, () => copy);
+
     public override string GetCommandName(ReadOnlySpan<byte> commandBytes) =>
         Encoding.UTF8.GetString(commandBytes[..Math.Max(0, commandBytes.IndexOf(Space))]);
 

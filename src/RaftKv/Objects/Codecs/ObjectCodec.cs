@@ -29,6 +29,9 @@ internal abstract class ObjectCodec<TState>(Type serializerType)
     /// <param name="isFromThisBuild">Whether this build wrote the bytes.</param>
     public abstract ICommand<TState> DeserializeCommand(ReadOnlyMemory<byte> bytes, bool isFromThisBuild);
 
+    /// <summary>Returns what the deserialized copy of a command has lost, or null. A custom serializer is trusted.</summary>
+    public virtual JsonLoss? FindLoss(ICommand<TState> command, ICommand<TState> copy) => null;
+
     /// <summary>The name of a command for messages, without its data.</summary>
     public virtual string GetCommandName(ReadOnlySpan<byte> commandBytes) => "command";
 
