@@ -21,15 +21,9 @@ internal sealed class CacheValueSerializer(IServiceProvider services)
     /// <summary>Whether callers share an instance. The rule is that of Microsoft's implementation.</summary>
     public static bool IsImmutable<T>() => Traits<T>.IsImmutable;
 
-    public ReadOnlyMemory<byte> Serialize<T>(T value)
-    {
-        object serializer = SerializerOf<T>();
-        if (serializer is JsonTypeInfo<T> type)
-            return JsonValueSerializer.Serialize(value, type);
-        ArrayBufferWriter<byte> buffer = new();
-        ((IHybridCacheSerializer<T>)serializer).Serialize(value, buffer);
-        return buffer.WrittenSpan.ToArray();
-    }
+    /// <summary>Returns the size of a value that callers share. It is never read back, so it need not come back whole.</summary>
+    public int SizeOf<T>(T value) =>
+        SerializerOf<T>() is JsonTypeInfo<T> type ? JsonSerializer.SerializeToUtf8Bytes(value, type).Length : Serialize(value).Length;
 
     /// <summary>Returns what the cache keeps of a mutable value.</summary>
     /// <exception cref="InvalidOperationException">The value cannot be copied whole.</exception>
@@ -54,6 +48,16 @@ internal sealed class CacheValueSerializer(IServiceProvider services)
         JsonTypeInfo<T> type => JsonSerializer.Deserialize(bytes.Span, type)!,
         var serializer => ((IHybridCacheSerializer<T>)serializer).Deserialize(new ReadOnlySequence<byte>(bytes)),
     };
+
+    private ReadOnlyMemory<byte> Serialize<T>(T value)
+    {
+        object serializer = SerializerOf<T>();
+        if (serializer is JsonTypeInfo<T> type)
+            return JsonValueSerializer.Serialize(value, type);
+        ArrayBufferWriter<byte> buffer = new();
+        ((IHybridCacheSerializer<T>)serializer).Serialize(value, buffer);
+        return buffer.WrittenSpan.ToArray();
+    }
 
     // Microsoft's own factory accepts every type, and does not reveal the contract that the check needs.
     private object SerializerOf<T>() => _serializers.TryGetValue(typeof(T), out object? known) ? known : _serializers[typeof(T)] =

@@ -65,7 +65,7 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
         int size;
         try
         {
-            size = value is SerializedValue serialized ? serialized.Bytes?.Length ?? 0 : value is null ? 0 : serializer.Serialize(value).Length;
+            size = value is SerializedValue serialized ? serialized.Bytes?.Length ?? 0 : value is null ? 0 : serializer.SizeOf(value);
         }
         catch (Exception failure)
         {

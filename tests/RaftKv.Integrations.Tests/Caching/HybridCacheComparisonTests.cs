@@ -255,6 +255,26 @@ public abstract class HybridCacheComparisonTests(bool isOurs) : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Only_Microsofts_cache_returns_a_copy_that_its_constructor_has_changed()
+    {
+        Exception? error = await Record.ExceptionAsync(async () => await Cache.SetAsync("a", new Login("secret")));
+
+        Assert.Equal(isOurs ? null : "##secret", (await PeekAsync<Login>("a"))?.Hash);
+        Assert.Matches(isOurs ? @"Login\.Hash .*constructor" : "^$", error?.Message ?? "");
+    }
+
+    [Fact]
+    public async Task A_shared_value_is_cached_under_a_size_limit_although_JSON_would_change_it()
+    {
+        await StartAsync(services => services.AddMemoryCache(options => options.SizeLimit = 1000));
+        Frozen frozen = new(1);
+
+        await Cache.SetAsync("frozen", frozen);
+
+        Assert.Same(frozen, await PeekAsync<Frozen>("frozen"));
+    }
+
+    [Fact]
     public async Task A_registered_serializer_or_registered_JSON_options_make_the_copy()
     {
         JsonSerializerOptions json = new() { NumberHandling = JsonNumberHandling.AllowNamedFloatingPointLiterals };
@@ -331,6 +351,11 @@ public abstract class HybridCacheComparisonTests(bool isOurs) : IAsyncLifetime
 
     [ImmutableObject(true)]
     private sealed record Frozen(object Content);
+
+    private sealed record Login(string Hash)
+    {
+        public string Hash { get; } = $"#{Hash}";
+    }
 
     private sealed class Wallet
     {
