@@ -74,30 +74,26 @@ internal sealed class TypedWritesAgainstRelease : IMeasurement
         await Task.WhenAll(keys.Select(key => store.PutAsync(key, order, type).AsTask()));
         return (CloseAsync,
         [
-            () => RunTurnAsync(key => store.PutAsync(key, order, type)),
-            () => RunTurnAsync(key => store.TransactAsync(Transaction.Always(Operation.Put(key, order, type)))),
-            () => RunTurnAsync(async key =>
-            {
-                await store.TransactAsync(async transaction => transaction.Put(key, Changed(await transaction.GetAsync(key, type)), type));
-                return true;
-            }),
-            () => RunTurnAsync(key => store.UpdateAsync(key, type, Changed)),
-            () => RunTurnAsync(_ => store.Queues.EnqueueAsync("orders", order, type)),
-            () => RunTurnAsync(async key =>
-            {
-                await cache.SetAsync(key, order);
-                return true;
-            }),
+            () => RunTurnAsync(async key => await store.PutAsync(key, order, type)),
+            () => RunTurnAsync(async key => await store.TransactAsync(Transaction.Always(Operation.Put(key, order, type)))),
+            () => RunTurnAsync(async key => await store.TransactAsync(async all => all.Put(key, Changed(await all.GetAsync(key, type)), type))),
+            () => RunTurnAsync(async key => await store.UpdateAsync(key, type, Changed)),
+            () => RunTurnAsync(async _ => await store.Queues.EnqueueAsync("orders", order, type)),
+            () => RunTurnAsync(async key => await cache.SetAsync(key, order)),
         ]);
 
         static Order Changed(Order? old) => old! with { Version = old.Version + 1 };
 
         // Returns the rate, the calls, their CPU time in microseconds, and their allocated bytes.
-        async Task<double[]> RunTurnAsync<T>(Func<string, ValueTask<T>> write)
+        async Task<double[]> RunTurnAsync(Func<string, ValueTask> write)
         {
             int calls = 0;
             (TimeSpan cpu, long bytes) = (Environment.CpuUsage.TotalTime, GC.GetTotalAllocatedBytes(precise: true));
-            double rate = await StoreAgainstRelease.RateAsync(writers, () => write(keys[Interlocked.Increment(ref calls) % keys.Length]));
+            double rate = await StoreAgainstRelease.RateAsync<bool>(writers, async () =>
+            {
+                await write(keys[Interlocked.Increment(ref calls) % keys.Length]);
+                return true;
+            });
             return [rate, calls, (Environment.CpuUsage.TotalTime - cpu).TotalMicroseconds, GC.GetTotalAllocatedBytes(precise: true) - bytes];
         }
 
