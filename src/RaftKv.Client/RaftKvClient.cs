@@ -218,6 +218,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     /// <inheritdoc/>
     public async ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
+        if (CleanupTransactionSender.Applies(transaction))
+            return await CleanupTransactionSender.SendAsync(this, transaction, cancellationToken).ConfigureAwait(false);
         if (transaction is { MayNeedPacking: true })
             return await PackingTransactionSender.SendAsync(this, transaction, cancellationToken).ConfigureAwait(false);
         if (transaction is { OptionalPutDepth: > 0 })
@@ -285,26 +287,20 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default)
     {
         CompactionRequest request = new() { Revision = revision };
-        bool mayBeDuplicate = false;
         try
         {
             using AdmittedCall call = await _admission.AdmitWriteAsync(0, canGrowStore: false, keys: default, cancellationToken).InPlace();
             await _callRunner.RunAsync(
-                CallRetryKind.RetryableWrite,
-                attempt =>
-                {
-                    mayBeDuplicate = attempt.MayBeDuplicate;
-                    return call.SendAsync(attempt.Endpoint.KvClient.CompactAsync, request, attempt);
-                },
-                call).ConfigureAwait(false);
+                CallRetryKind.RetryableWrite, attempt => call.SendAsync(attempt.Endpoint.KvClient.CompactAsync, request, attempt), call)
+                .ConfigureAwait(false);
         }
-        catch (RpcException error) when (mayBeDuplicate && RpcErrorClassifier.IsCompacted(error))
+        catch (RpcException error) when (RpcErrorClassifier.IsCompacted(error))
         {
-            // The previous attempt or another client has already compacted the revision.
+            // A history limit, a previous attempt or another client has already compacted the revision.
         }
         catch (RpcException rejection)
         {
-            throw await CreateRevisionErrorAsync(rejection, KeyRange.All, revision, cancellationToken, isCompactRequest: true).ConfigureAwait(false);
+            throw await CreateRevisionErrorAsync(rejection, KeyRange.All, revision, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -364,7 +360,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     // Builds the exception with the available revisions, which etcd's error lacks. A watch reports the compacted revision, and a read the current
     // one.
     private async Task<Exception> CreateRevisionErrorAsync(
-        RpcException rejection, KeyRange range, long revision, CancellationToken cancellationToken, bool isCompactRequest = false)
+        RpcException rejection, KeyRange range, long revision, CancellationToken cancellationToken)
     {
         KeyRange firstKeyOnly = KeyRange.Single(range.Start);
         if (RpcErrorClassifier.IsFutureRevision(rejection))
@@ -372,8 +368,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             RangeResult currentResult = await RangeAsync(firstKeyOnly, CountOnlyOptions, cancellationToken).ConfigureAwait(false);
             return new FutureRevisionException(revision, currentResult.Revision);
         }
-        // The compacted revision itself can still be read, but not compacted again.
-        WatchOptions watchOptions = new() { FromRevision = Math.Max(1, isCompactRequest ? revision - 1 : revision) };
+        WatchOptions watchOptions = new() { FromRevision = Math.Max(1, revision) };
         // The server must respond to a watch from a compacted revision. Any other watch may have nothing to report.
         bool isCompacted = await IsCompactedAsync(firstKeyOnly, watchOptions.FromRevision, cancellationToken).ConfigureAwait(false);
         using CancellationTokenSource timeout = new(isCompacted ? _requestTimeout : HistoryProbeTimeout, _balancer.TimeProvider);
@@ -381,13 +376,10 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         try
         {
             // If the watch delivers a batch, the history is intact, so a value was dropped. The change that replaced the value arrives immediately.
-            await foreach (WatchBatch batch in WatchAsync(
-                isCompactRequest || EtcdKeyRange.IsEmpty(range) ? firstKeyOnly : range, watchOptions, linkedSource.Token)
+            await foreach (WatchBatch batch in WatchAsync(EtcdKeyRange.IsEmpty(range) ? firstKeyOnly : range, watchOptions, linkedSource.Token)
                 .ConfigureAwait(false))
             {
-                return isCompactRequest
-                    ? new CompactedException(revision, revision)
-                    : CompactedException.ForDroppedValue(revision, batch.Revision, key: null);
+                return CompactedException.ForDroppedValue(revision, batch.Revision, key: null);
             }
         }
         catch (CompactedException compactedError)

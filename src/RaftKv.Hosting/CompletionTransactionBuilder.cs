@@ -8,6 +8,9 @@ internal sealed class CompletionTransactionBuilder
 {
     private readonly List<Transaction> _transactions = [];
     private readonly List<Func<OptimisticTransaction, Task>> _functions = [];
+
+    // For each function, the number of operations that earlier calls have added.
+    private readonly List<int> _functionPositions = [];
     private bool _isSealed;
 
     public IReadOnlyList<Func<OptimisticTransaction, Task>> Functions
@@ -28,13 +31,32 @@ internal sealed class CompletionTransactionBuilder
                 "The transaction must not have an Else branch, because a false condition fails the run. If you need an Else branch, wrap the "
                 + "transaction in Operation.Nested.", nameof(transaction));
         }
-        AddUnlessSealed(_transactions, transaction);
+        ChangeUnlessSealed(() => _transactions.Add(transaction));
     }
 
     public void Add(Func<OptimisticTransaction, Task> function)
     {
         ArgumentNullException.ThrowIfNull(function);
-        AddUnlessSealed(_functions, function);
+        ChangeUnlessSealed(() =>
+        {
+            _functions.Add(function);
+            _functionPositions.Add(_transactions.Sum(static part => part.Success.Count));
+        });
+    }
+
+    /// <summary>Makes a change to what will be committed.</summary>
+    /// <exception cref="InvalidOperationException">The run has ended.</exception>
+    public void ChangeUnlessSealed(Action change)
+    {
+        lock (_transactions)
+        {
+            if (_isSealed)
+            {
+                throw new InvalidOperationException(
+                    "The run has ended, so nothing more can be committed. Make this call before your method returns.");
+            }
+            change();
+        }
     }
 
     /// <summary>Refuses further transactions and functions.</summary>
@@ -52,16 +74,22 @@ internal sealed class CompletionTransactionBuilder
     {
         Seal();
         Transaction writes = Combine();
+        Dictionary<PreparedEnqueue, int>? itemPositions = null;
         if (_functions.Count > 0)
-            await CoordinationServices.GetOrCreateFor(store).TransactionRunner.RunAsync(RunFunctionsAsync, TryCommitAsync, default)
+            await CoordinationServices.GetOrCreateFor(store).TransactionRunner.RunAsync(RunAsync, TryCommitAsync, default)
                 .ConfigureAwait(false);
         else if (!await tryComplete(writes).ConfigureAwait(false))
             throw FalseConditionError();
 
+        Task<bool> RunAsync(OptimisticTransaction transaction) => RunFunctionsAsync(transaction, itemPositions = []);
+
         async Task<bool> TryCommitAsync(Transaction computed)
         {
-            if (await tryComplete(Transaction.When([.. writes.Compares, .. computed.Compares]).Then([.. writes.Success, .. computed.Success]))
-                .ConfigureAwait(false))
+            // The order of the operations is that of their queue items, so a function's items go where the function was added.
+            IEnumerable<Operation> operations = computed.Success
+                .Select(operation => (Index: operation.Enqueue is { } mark ? itemPositions!.GetValueOrDefault(mark.Item) : int.MaxValue, Item: operation))
+                .Concat(writes.Success.Index()).OrderBy(static entry => entry.Index).Select(static entry => entry.Item);
+            if (await tryComplete(Transaction.When([.. writes.Compares, .. computed.Compares]).Then([.. operations])).ConfigureAwait(false))
                 return true;
             if (writes.Compares.Count > 0 && !(await store.TransactAsync(Transaction.When(writes.Compares)).ConfigureAwait(false)).Succeeded)
                 throw FalseConditionError();
@@ -82,26 +110,17 @@ internal sealed class CompletionTransactionBuilder
     private static InvalidOperationException FalseConditionError() =>
         new("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
 
-    private async Task<bool> RunFunctionsAsync(OptimisticTransaction transaction)
+    private async Task<bool> RunFunctionsAsync(OptimisticTransaction transaction, Dictionary<PreparedEnqueue, int> itemPositions)
     {
-        foreach (Func<OptimisticTransaction, Task> function in _functions)
+        foreach ((Func<OptimisticTransaction, Task> function, int position) in _functions.Zip(_functionPositions))
+        {
             await RunAsync(function).ConfigureAwait(false);
+            foreach (PreparedEnqueue item in transaction.GetEnqueuedItems())
+                itemPositions.TryAdd(item, position);
+        }
         return true;
 
         // An async method undoes the function's changes to the execution context, so the next function does not see them.
         async Task RunAsync(Func<OptimisticTransaction, Task> function) => await function(transaction).ConfigureAwait(false);
-    }
-
-    private void AddUnlessSealed<T>(List<T> parts, T part)
-    {
-        lock (_transactions)
-        {
-            if (_isSealed)
-            {
-                throw new InvalidOperationException(
-                    "The run has ended, so nothing more can be committed. Call CommitOnCompletion before your method returns.");
-            }
-            parts.Add(part);
-        }
     }
 }

@@ -9,8 +9,8 @@ public interface IQueueHandler<T>
     /// <param name="delivery">The item, its attempt number, and the writes to commit together with the completion.</param>
     /// <param name="cancellationToken">Canceled when this replica loses the item, or the attempt or the shutdown has timed out.</param>
     /// <remarks>
-    /// Returning completes the item, unless the token was canceled. An exception is logged, and the item is retried with backoff or becomes a dead
-    /// letter.
+    /// Returning completes the item, unless the token was canceled, or you have postponed the item or made it a dead letter. An exception is logged,
+    /// and the item is retried with backoff or becomes a dead letter.
     /// </remarks>
     Task HandleAsync(QueueDelivery<T> delivery, CancellationToken cancellationToken);
 }

@@ -29,7 +29,7 @@ public sealed class QueueDelivery<T>
     /// <inheritdoc cref="QueueItem.Attempt"/>
     public int Attempt { get; init; } = 1;
 
-    /// <summary>The type and message of the exception that ended the previous attempt. Null after a crash, and in the first attempt.</summary>
+    /// <summary>The exception that ended the previous attempt, or the reason for its postponement. Null after a crash, and at first.</summary>
     public string? PreviousReason { get; init; }
 
     /// <summary>Whether the item becomes a dead letter if this attempt fails.</summary>
@@ -46,7 +46,43 @@ public sealed class QueueDelivery<T>
     /// <summary>The functions that were passed to <c>CommitOnCompletion</c> so far. A unit test can run them with <c>TransactAsync</c>.</summary>
     public IReadOnlyList<Func<OptimisticTransaction, Task>> CompletionFunctions => CompletionWrites.Functions;
 
+    /// <summary>The delay that was passed to <see cref="Postpone"/>, or null. A unit test can inspect it.</summary>
+    public TimeSpan? PostponedBy => Outcome?.Delay;
+
+    /// <summary>The reason that was passed to <see cref="DeadLetter"/>, or null. A unit test can inspect it.</summary>
+    public string? DeadLetterReason => Outcome is { Delay: null } outcome ? outcome.Reason : null;
+
     internal CompletionTransactionBuilder CompletionWrites { get; } = new();
+
+    /// <summary>What happens instead of the completion, or null.</summary>
+    internal QueueItemReturn? Outcome { get; private set; }
+
+    /// <summary>
+    /// Delivers the item again after a delay, instead of completing it when the handler returns. It frees its slot meanwhile, but holds its group.
+    /// </summary>
+    /// <param name="delay">The minimum time until the next delivery. The item then waits behind those that are already queued.</param>
+    /// <param name="countsAttempt">Whether this attempt counts toward <see cref="QueueHandlerOptions.AttemptsMax"/>.</param>
+    /// <param name="reason">The text for operators, and for the next <see cref="PreviousReason"/>. The first 500 characters are kept.</param>
+    /// <remarks>The writes of <c>CommitOnCompletion</c> are committed with the postponement. If the handler throws, neither takes effect.</remarks>
+    /// <exception cref="InvalidRequestException">The delay is negative or longer than 100 years.</exception>
+    /// <exception cref="InvalidOperationException">The handler has already chosen an outcome, or has returned.</exception>
+    public void Postpone(TimeSpan delay, bool countsAttempt = false, string? reason = null)
+    {
+        QueueKeyLayout.ValidateDelay(delay);
+        bool isFinal = countsAttempt && IsLastAttempt;
+        Choose(new(delay, reason ?? (isFinal ? "The handler has postponed the item in its last attempt." : null), true, countsAttempt));
+    }
+
+    /// <summary>Makes the item a dead letter when the handler returns, whatever attempts it has left.</summary>
+    /// <param name="reason">Why the item is given up. The first 500 characters are kept.</param>
+    /// <remarks>The writes of <c>CommitOnCompletion</c> are committed with the dead letter. If the handler throws, neither takes effect.</remarks>
+    /// <exception cref="ArgumentException">The reason is empty.</exception>
+    /// <exception cref="InvalidOperationException">The handler has already chosen an outcome, or has returned.</exception>
+    public void DeadLetter(string reason)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(reason);
+        Choose(new(Delay: null, reason));
+    }
 
     /// <summary>
     /// Adds a transaction that is committed atomically with the completion, after the handler has returned. Its writes happen exactly once for the
@@ -66,4 +102,8 @@ public sealed class QueueDelivery<T>
     /// <remarks>The functions of several calls run in order, in one transaction.</remarks>
     /// <exception cref="InvalidOperationException">The handler has already returned.</exception>
     public void CommitOnCompletion(Func<OptimisticTransaction, Task> function) => CompletionWrites.Add(function);
+
+    private void Choose(QueueItemReturn outcome) => CompletionWrites.ChangeUnlessSealed(() => Outcome = Outcome is null
+        ? outcome
+        : throw new InvalidOperationException("The item already has an outcome. Call either Postpone or DeadLetter, and only once."));
 }

@@ -17,7 +17,7 @@ public sealed class QueueHandlerOptions
     public bool ContinuesGroupAfterDeadLetter { get; init; }
 
     /// <summary>The delay after an item's first failed attempt. It doubles with each further attempt, up to <see cref="RetryDelayMax"/>.</summary>
-    /// <value>Default 1 s. Zero retries without a delay.</value>
+    /// <value>Default 1 s. Zero retries without a delay. Each delay varies by up to a quarter, so that retries are spread out.</value>
     public TimeSpan RetryDelay { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>The longest delay between two attempts.</summary>
@@ -40,7 +40,14 @@ public sealed class QueueHandlerOptions
         WaitTimeout = System.Threading.Timeout.InfiniteTimeSpan,
     };
 
-    internal TimeSpan DelayAfterFailure(int attempt) => Backoff.DelayAfterFailures(RetryDelay, RetryDelayMax, attempt);
+    /// <param name="attempt">The number of the attempt that has failed.</param>
+    /// <param name="random">Any number. 0 gives the shortest delay.</param>
+    /// <remarks>Equal delays share a lease, so the jitter has only eight steps.</remarks>
+    internal TimeSpan DelayAfterFailure(int attempt, long random)
+    {
+        TimeSpan longest = Backoff.DelayAfterFailures(1.25 * RetryDelay, RetryDelayMax, attempt);
+        return longest - (longest * (7 - (random & 7)) / 35);
+    }
 
     /// <summary>The delay after an attempt that may have crashed its replica. That replica should be back before another tries the item.</summary>
     internal TimeSpan DelayAfterCrash(int attempt) => Backoff.DelayAfterFailures(2 * TimeToLive, 60 * TimeToLive, attempt);

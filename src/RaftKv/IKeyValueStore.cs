@@ -50,6 +50,6 @@ public interface IKeyValueStore
     ILeases Leases { get; }
 
     /// <summary>Discards the history before a revision, on all members. The revision itself stays readable.</summary>
-    /// <exception cref="CompactedException">The history is already compacted up to this revision, for example by a history limit.</exception>
+    /// <remarks>The call also succeeds if that history is already gone, for example because of a history limit.</remarks>
     ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default);
 }

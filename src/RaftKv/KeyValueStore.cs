@@ -382,6 +382,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default) =>
         transaction is null or { IsReadOnly: true }
             ? ReadAsync(transaction!, serializable: false, cancellationToken)
+            : CleanupTransactionSender.Applies(transaction) ? CleanupTransactionSender.SendAsync(this, transaction, cancellationToken)
             : transaction.MayNeedPacking ? PackingTransactionSender.SendAsync(this, transaction, cancellationToken)
             : transaction.OptionalPutDepth > 0 ? OptionalPutSender.SendAsync(this, transaction, cancellationToken)
             : ProposeTransactionAsync(Operation.Nested(transaction), cancellationToken);
@@ -528,9 +529,24 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     }
 
     /// <summary>Discards the history before a revision, on all members. The revision itself stays readable.</summary>
-    /// <exception cref="CompactedException">The history is already compacted up to this revision, for example by a history limit.</exception>
+    /// <remarks>The call also succeeds if that history is already gone, for example because of a history limit.</remarks>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
-    public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default) =>
+    public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default)
+    {
+        try
+        {
+            await CompactOrThrowAsync(revision, cancellationToken).InPlace();
+        }
+        catch (CompactedException)
+        {
+            // A store that lacks space compacts itself, usually before the application does.
+        }
+    }
+
+    /// <summary>Like <see cref="CompactAsync"/>, for the etcd API.</summary>
+    /// <exception cref="CompactedException">The history is already compacted up to this revision.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
+    internal async ValueTask CompactOrThrowAsync(long revision, CancellationToken cancellationToken) =>
         await _proposer.RunAsync(new CompactCommand(revision), cancellationToken).InPlace();
 
     /// <inheritdoc cref="StoreReader.WaitForCompactionSweepAsync"/>

@@ -135,7 +135,7 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
             case OperatorRequest.Count:
                 return new OperatorResponse { Count = WaitForResult(store.CountAsync(request.ToRange(), null, stoppingToken)) };
             case OperatorRequest.Compact:
-                store.EnsureCompactedAsync(request.Revision, stoppingToken).AsTaskInPlace().GetAwaiter().GetResult();
+                store.CompactAsync(request.Revision, stoppingToken).AsTaskInPlace().GetAwaiter().GetResult();
                 return new OperatorResponse();
             case OperatorRequest.Erase or OperatorRequest.ErasureStatus or OperatorRequest.DismissFormerMembers:
                 return new OperatorResponse

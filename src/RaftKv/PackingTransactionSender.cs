@@ -22,7 +22,16 @@ internal static class PackingTransactionSender
         catch (InvalidRequestException refusal) when (refusal.Error == RequestError.TooManyOperations)
         {
             // Only the store knows its limit.
-            Transaction packed = new(compares, Pack(transaction.Success), Pack(transaction.Failure));
+            return await SendPackedAsync(store, transaction, cancellationToken).InPlace();
+        }
+    }
+
+    private static async ValueTask<TransactionResult> SendPackedAsync(
+        IKeyValueStore store, Transaction transaction, CancellationToken cancellationToken)
+    {
+        try
+        {
+            Transaction packed = new([.. transaction.Compares], Pack(transaction.Success), Pack(transaction.Failure));
             TransactionResult result = await store.TransactAsync(packed, cancellationToken).InPlace();
             return new TransactionResult
             {
@@ -30,6 +39,14 @@ internal static class PackingTransactionSender
                 Succeeded = result.Succeeded,
                 Results = [.. result.Results.SelectMany(static pack => ((TransactionResult)pack).Results)],
             };
+        }
+        catch (InvalidRequestException refusal) when (refusal.Error == RequestError.TooManyOperations)
+        {
+            // The store's message counts the packs, which the caller has never seen.
+            throw new InvalidRequestException(refusal.Error,
+                $"The transaction has {Math.Max(transaction.Success.Count, transaction.Failure.Count)} operations and {transaction.Compares.Count} "
+                + "conditions. With the nested writes of its queue items, that is more than the store allows. Split the transaction, or raise "
+                + "TransactionOperationsMax (--max-txn-ops).");
         }
     }
 

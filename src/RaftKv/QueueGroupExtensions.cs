@@ -14,12 +14,12 @@ public static class QueueGroupExtensions
     /// <param name="value">The item.</param>
     /// <param name="group">The group, of 1 to 128 bytes in UTF-8, or null. Its items are handled one at a time, in commit order.</param>
     /// <param name="cancellationToken">Cancels the wait. The item may still be added.</param>
-    /// <exception cref="ArgumentException">The group is empty or too long.</exception>
+    /// <returns>The item's ID, with which you can cancel it.</returns>
+    /// <exception cref="InvalidRequestException">The group is empty or too long.</exception>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was added.</exception>
-    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
-    public static async ValueTask EnqueueAsync(
+    public static ValueTask<string> EnqueueAsync(
         this Queues queues, string name, ReadOnlyMemory<byte> value, string? group, CancellationToken cancellationToken = default) =>
-        await queues.ScheduleAsync(name, value, group, cancellationToken).InPlace();
+        ProducerFor(queues, name).SendAsync(value, dueTime: null, group, cancellationToken).ToApplication();
 
     /// <summary>Adds an item as JSON to the end of a group.</summary>
     /// <param name="queues">The store's queues.</param>
@@ -28,9 +28,10 @@ public static class QueueGroupExtensions
     /// <param name="type">The JSON type information of the item.</param>
     /// <param name="group">The group, of 1 to 128 bytes in UTF-8, or null. Its items are handled one at a time, in commit order.</param>
     /// <param name="cancellationToken">Cancels the wait. The item may still be added.</param>
-    /// <exception cref="ArgumentException">The group is empty or too long.</exception>
+    /// <returns>The item's ID, with which you can cancel it.</returns>
+    /// <exception cref="InvalidRequestException">The group is empty or too long.</exception>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was added.</exception>
-    public static ValueTask EnqueueAsync<T>(
+    public static ValueTask<string> EnqueueAsync<T>(
         this Queues queues, string name, T value, JsonTypeInfo<T> type, string? group, CancellationToken cancellationToken = default) =>
         queues.EnqueueAsync(name, JsonValueSerializer.Serialize(value, type), group, cancellationToken);
 
@@ -41,13 +42,13 @@ public static class QueueGroupExtensions
     /// <param name="value">The item.</param>
     /// <param name="group">The group, of 1 to 128 bytes in UTF-8, or null. Its items are handled one at a time, in commit order.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <exception cref="ArgumentException">The group is empty or too long.</exception>
+    /// <returns>The item's ID, with which you can cancel it.</returns>
+    /// <exception cref="InvalidRequestException">The group is empty or too long.</exception>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
-    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
-    public static async ValueTask EnqueueAsync(
-        this Queues queues,  OptimisticTransaction transaction, string name, ReadOnlyMemory<byte> value, string? group,
+    public static ValueTask<string> EnqueueAsync(
+        this Queues queues, OptimisticTransaction transaction, string name, ReadOnlyMemory<byte> value, string? group,
         CancellationToken cancellationToken = default) =>
-        await queues.ScheduleAsync(transaction, name, value, group, cancellationToken).InPlace();
+        ProducerFor(queues, name).AddToTransactionAsync(transaction, value, dueTime: null, group, cancellationToken).ToApplication();
 
     /// <summary>Adds an item as JSON to a group when an optimistic transaction commits. This never causes a conflict.</summary>
     /// <param name="queues">The store's queues.</param>
@@ -57,10 +58,11 @@ public static class QueueGroupExtensions
     /// <param name="type">The JSON type information of the item.</param>
     /// <param name="group">The group, of 1 to 128 bytes in UTF-8, or null. Its items are handled one at a time, in commit order.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <exception cref="ArgumentException">The group is empty or too long.</exception>
+    /// <returns>The item's ID, with which you can cancel it.</returns>
+    /// <exception cref="InvalidRequestException">The group is empty or too long.</exception>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
-    public static ValueTask EnqueueAsync<T>(
-        this Queues queues,  OptimisticTransaction transaction, string name, T value, JsonTypeInfo<T> type, string? group,
+    public static ValueTask<string> EnqueueAsync<T>(
+        this Queues queues, OptimisticTransaction transaction, string name, T value, JsonTypeInfo<T> type, string? group,
         CancellationToken cancellationToken = default) =>
         queues.EnqueueAsync(transaction, name, JsonValueSerializer.Serialize(value, type), group, cancellationToken);
 
@@ -71,12 +73,12 @@ public static class QueueGroupExtensions
     /// <param name="group">The group, of 1 to 128 bytes in UTF-8, or null. Its items are handled one at a time, in commit order.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>An operation for one item, to be committed once. The commit determines the item's position in the group.</returns>
-    /// <exception cref="ArgumentException">The group is empty or too long.</exception>
+    /// <exception cref="InvalidRequestException">The group is empty or too long.</exception>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public static async ValueTask<Operation> PrepareEnqueueAsync(
-        this Queues queues,  string name, ReadOnlyMemory<byte> value, string? group, CancellationToken cancellationToken = default) =>
-        (await queues.PrepareScheduleAsync(name, value, group, cancellationToken).InPlace()).Operation;
+        this Queues queues, string name, ReadOnlyMemory<byte> value, string? group, CancellationToken cancellationToken = default) =>
+        (await ProducerFor(queues, name).PrepareAsync(value, dueTime: null, group, cancellationToken).InPlace()).Operation;
 
     /// <summary>Creates an operation that adds an item as JSON to a group, for a <see cref="Transaction"/> with other writes.</summary>
     /// <param name="queues">The store's queues.</param>
@@ -86,96 +88,11 @@ public static class QueueGroupExtensions
     /// <param name="group">The group, of 1 to 128 bytes in UTF-8, or null. Its items are handled one at a time, in commit order.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>An operation for one item, to be committed once. The commit determines the item's position in the group.</returns>
-    /// <exception cref="ArgumentException">The group is empty or too long.</exception>
+    /// <exception cref="InvalidRequestException">The group is empty or too long.</exception>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public static ValueTask<Operation> PrepareEnqueueAsync<T>(
-        this Queues queues,  string name, T value, JsonTypeInfo<T> type, string? group, CancellationToken cancellationToken = default) =>
+        this Queues queues, string name, T value, JsonTypeInfo<T> type, string? group, CancellationToken cancellationToken = default) =>
         queues.PrepareEnqueueAsync(name, JsonValueSerializer.Serialize(value, type), group, cancellationToken);
-
-    /// <summary>Adds an item to the end of a group, and returns its ID. An item in a group cannot have a due time.</summary>
-    /// <param name="queues">The store's queues.</param>
-    /// <param name="name">The queue's name.</param>
-    /// <param name="value">The item.</param>
-    /// <param name="group">The group, of 1 to 128 bytes in UTF-8, or null. Its items are handled one at a time, in commit order.</param>
-    /// <param name="cancellationToken">Cancels the wait. The item may still be added.</param>
-    /// <returns>The item's ID, with which you can cancel it.</returns>
-    /// <exception cref="ArgumentException">The group is empty or too long.</exception>
-    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was added.</exception>
-    public static ValueTask<string> ScheduleAsync(
-        this Queues queues, string name, ReadOnlyMemory<byte> value, string? group, CancellationToken cancellationToken = default) =>
-        ProducerFor(queues, name).SendAsync(value, dueTime: null, group, cancellationToken).ToApplication();
-
-    /// <summary>Adds an item as JSON to the end of a group, and returns its ID. An item in a group cannot have a due time.</summary>
-    /// <param name="queues">The store's queues.</param>
-    /// <param name="name">The queue's name.</param>
-    /// <param name="value">The item.</param>
-    /// <param name="type">The JSON type information of the item.</param>
-    /// <param name="group">The group, of 1 to 128 bytes in UTF-8, or null. Its items are handled one at a time, in commit order.</param>
-    /// <param name="cancellationToken">Cancels the wait. The item may still be added.</param>
-    /// <returns>The item's ID, with which you can cancel it.</returns>
-    /// <exception cref="ArgumentException">The group is empty or too long.</exception>
-    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was added.</exception>
-    public static ValueTask<string> ScheduleAsync<T>(
-        this Queues queues,  string name, T value, JsonTypeInfo<T> type, string? group, CancellationToken cancellationToken = default) =>
-        queues.ScheduleAsync(name, JsonValueSerializer.Serialize(value, type), group, cancellationToken);
-
-    /// <summary>Adds an item to a group when an optimistic transaction commits, and returns its ID.</summary>
-    /// <param name="queues">The store's queues.</param>
-    /// <param name="transaction">A transaction on the same store.</param>
-    /// <param name="name">The queue's name.</param>
-    /// <param name="value">The item.</param>
-    /// <param name="group">The group, of 1 to 128 bytes in UTF-8, or null. Its items are handled one at a time, in commit order.</param>
-    /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>The item's ID, with which you can cancel it.</returns>
-    /// <exception cref="ArgumentException">The group is empty or too long.</exception>
-    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
-    public static ValueTask<string> ScheduleAsync(
-        this Queues queues,  OptimisticTransaction transaction, string name, ReadOnlyMemory<byte> value, string? group,
-        CancellationToken cancellationToken = default) =>
-        ProducerFor(queues, name).AddToTransactionAsync(transaction, value, dueTime: null, group, cancellationToken).ToApplication();
-
-    /// <summary>Adds an item as JSON to a group when an optimistic transaction commits, and returns its ID.</summary>
-    /// <param name="queues">The store's queues.</param>
-    /// <param name="transaction">A transaction on the same store.</param>
-    /// <param name="name">The queue's name.</param>
-    /// <param name="value">The item.</param>
-    /// <param name="type">The JSON type information of the item.</param>
-    /// <param name="group">The group, of 1 to 128 bytes in UTF-8, or null. Its items are handled one at a time, in commit order.</param>
-    /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>The item's ID, with which you can cancel it.</returns>
-    /// <exception cref="ArgumentException">The group is empty or too long.</exception>
-    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
-    public static ValueTask<string> ScheduleAsync<T>(
-        this Queues queues,  OptimisticTransaction transaction, string name, T value, JsonTypeInfo<T> type, string? group,
-        CancellationToken cancellationToken = default) =>
-        queues.ScheduleAsync(transaction, name, JsonValueSerializer.Serialize(value, type), group, cancellationToken);
-
-    /// <summary>Creates an operation that adds an item to a group, and returns it with the item's ID.</summary>
-    /// <param name="queues">The store's queues.</param>
-    /// <param name="name">The queue's name.</param>
-    /// <param name="value">The item.</param>
-    /// <param name="group">The group, of 1 to 128 bytes in UTF-8, or null. Its items are handled one at a time, in commit order.</param>
-    /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>The item's ID, and an operation to be committed once.</returns>
-    /// <exception cref="ArgumentException">The group is empty or too long.</exception>
-    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
-    public static ValueTask<(string Id, Operation Operation)> PrepareScheduleAsync(
-        this Queues queues,  string name, ReadOnlyMemory<byte> value, string? group, CancellationToken cancellationToken = default) =>
-        ProducerFor(queues, name).PrepareAsync(value, dueTime: null, group, cancellationToken).ToApplication();
-
-    /// <summary>Creates an operation that adds an item as JSON to a group, and returns it with the item's ID.</summary>
-    /// <param name="queues">The store's queues.</param>
-    /// <param name="name">The queue's name.</param>
-    /// <param name="value">The item.</param>
-    /// <param name="type">The JSON type information of the item.</param>
-    /// <param name="group">The group, of 1 to 128 bytes in UTF-8, or null. Its items are handled one at a time, in commit order.</param>
-    /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>The item's ID, and an operation to be committed once.</returns>
-    /// <exception cref="ArgumentException">The group is empty or too long.</exception>
-    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
-    public static ValueTask<(string Id, Operation Operation)> PrepareScheduleAsync<T>(
-        this Queues queues,  string name, T value, JsonTypeInfo<T> type, string? group, CancellationToken cancellationToken = default) =>
-        queues.PrepareScheduleAsync(name, JsonValueSerializer.Serialize(value, type), group, cancellationToken);
 
     private static QueueProducer ProducerFor(Queues queues, string name)
     {

@@ -177,8 +177,8 @@ public sealed class KeyTests(Homes homes)
         CompactedException gone = await Assert.ThrowsAsync<CompactedException>(
             async () => await store.GetAsync("past/a", new ReadOptions { Revision = old }));
         Assert.Equal((old, kept), (gone.RequestedRevision, gone.CompactedRevision));
-        CompactedException again = await Assert.ThrowsAsync<CompactedException>(async () => await store.CompactAsync(kept));
-        Assert.Equal((kept, kept), (again.RequestedRevision, again.CompactedRevision));
+        await store.CompactAsync(kept);
+        await store.CompactAsync(old);
         Assert.Equal("2", (await store.GetAsync("past/a", new ReadOptions { Revision = kept }))!.ValueText);
         FutureRevisionException early = await Assert.ThrowsAsync<FutureRevisionException>(
             async () => await store.GetAsync("past/a", new ReadOptions { Revision = kept + 1000 }));

@@ -46,7 +46,7 @@ public sealed class QueueTests
     public async Task A_queue_shows_its_blocked_groups()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();
-        string id = await host.Store.Queues.ScheduleAsync("changes", "first"u8.ToArray(), group: "device 7");
+        string id = await host.Store.Queues.EnqueueAsync("changes", "first"u8.ToArray(), group: "device 7");
         await host.Store.Queues.EnqueueAsync("changes", "second"u8.ToArray(), group: "device 7");
         await (await host.Store.Queues.TakeAsync("changes"))!.AbandonAsync(TimeSpan.FromHours(1), "No route.");
 
@@ -55,6 +55,10 @@ public sealed class QueueTests
         JsonNode blocked = Assert.Single(queue["blockedGroups"]!.AsArray())!;
         Assert.Equal(("device 7", id, "No route."), ((string?)blocked["group"], (string?)blocked["itemId"], (string?)blocked["reason"]));
         Assert.Equal((2, 1), ((int)queue["depth"]!, (int)queue["delayed"]!));
+        Assert.Equal(1, (int?)blocked["backlog"]);
+        JsonNode group = await host.GetAsync("api/queue/group?name=changes&group=device+7");
+        Assert.Equal(["delayed", "waiting"], group["items"]!.AsArray().Select(static item => (string?)item!["state"]));
+        Assert.Equal("first", (string?)(await host.GetAsync($"api/queue/value?name=changes&id={Uri.EscapeDataString(id)}"))["text"]);
     }
 
     [Fact]

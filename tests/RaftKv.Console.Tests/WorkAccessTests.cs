@@ -13,7 +13,7 @@ public sealed class WorkAccessTests
     private static readonly string[] Changes =
     [
         "job-pause", "job-resume", "job-run", "job-cancel", "job-remove", "queue-pause", "queue-resume", "queue-requeue-all", "item-retry",
-        "item-delete", "partitions-pause", "partitions-resume", "partitions-restart",
+        "item-delete", "queue-purge", "partitions-pause", "partitions-resume", "partitions-restart",
     ];
 
     [Fact]
@@ -64,7 +64,10 @@ public sealed class WorkAccessTests
         Assert.All(found, static one => Assert.EndsWith(" NAME`.", (string?)one!["nextStep"], StringComparison.Ordinal));
         foreach (string change in Changes)
             Assert.Equal(HttpStatusCode.Forbidden, (await host.PostAsync($"api/{change}", new { name = "secret" })).Status);
-        HttpRequestException refused = await Assert.ThrowsAsync<HttpRequestException>(() => host.GetAsync("api/queue/items?name=secret&state=dead"));
-        Assert.Equal(HttpStatusCode.Forbidden, refused.StatusCode);
+        foreach (string path in (string[])["items?name=secret&state=dead", "group?name=secret&group=a", "value?name=secret&id=1"])
+        {
+            HttpRequestException refused = await Assert.ThrowsAsync<HttpRequestException>(() => host.GetAsync($"api/queue/{path}"));
+            Assert.Equal(HttpStatusCode.Forbidden, refused.StatusCode);
+        }
     }
 }

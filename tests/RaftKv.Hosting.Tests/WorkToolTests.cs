@@ -47,6 +47,9 @@ public sealed class WorkToolTests
         work.CorrectClock();
         await work.StartMissingConsumerAsync(host.Store);
         await FixAsync();
+        await host.Store.Queues.EnqueueAsync("unhandled", "1"u8.ToArray(), group: "gone");
+        await RunAsync("queues group unhandled gone");
+        await RunAsync("queues purge unhandled gone --yes");
 
         await Until.True(async () => await StuckAsync() is [], "the doctor finds no stuck work");
         await Until.True(() => work.Handled.Count == StuckWork.DeadLetters + 3, "all ready items are handled");
@@ -70,7 +73,7 @@ public sealed class WorkToolTests
             new RaftKvBuilder(builder.Services.AddSingleton<IKeyValueStore>(store))
                 .AddQueueHandler<int, StalledQueueTests.Handler>("changes", QueueReplicas.TypeOf<int>(), new() { AttemptsMax = 1 })
                 .Services.AddSingleton(new StalledQueueTests.Handler(static () => throw new IOException("No route."))).AddHealthChecks());
-        string id = await store.Queues.ScheduleAsync("changes", 1, QueueReplicas.TypeOf<int>(), group: "\u001b[2J\nforged");
+        string id = await store.Queues.EnqueueAsync("changes", 1, QueueReplicas.TypeOf<int>(), group: "\u001b[2J\nforged");
         await host.Host.StartAsync();
         await using EtcdPort port = await EtcdPort.OpenAsync(store, host.Log);
         _cluster = [$"--endpoints={port.Url}"];
@@ -87,6 +90,35 @@ public sealed class WorkToolTests
         Assert.Equal("No group is blocked.\n", await RunAsync("queues blocked changes"));
         Assert.Contains("no such queue", await RunAsync("queues blocked chnages", exitCode: 1), StringComparison.Ordinal);
         Assert.Contains("no such queue", await RunAsync("queues list chnages", exitCode: 1), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_tool_shows_the_backlog_and_the_items_of_a_group_and_purges_it()
+    {
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        using LineLogger log = new();
+        await using EtcdPort port = await EtcdPort.OpenAsync(store, log);
+        _cluster = [$"--endpoints={port.Url}"];
+        string value = new('v', 5000);
+        List<string> ids = [];
+        for (int i = 0; i < 3; i++)
+            ids.Add(await store.Queues.EnqueueAsync("hooks", KeyRange.ToUtf8(value + i), group: "shop"));
+        await (await store.Queues.TakeAsync("hooks"))!.AbandonAsync(TimeSpan.FromHours(1), "No route.");
+
+        Assert.Equal(2, (int?)(await JsonAsync("queues blocked hooks"))["groups"]![0]!["backlog"]);
+        Assert.Equal($"{value}0\n", await RunAsync($"queues get hooks {ids[0]}"));
+        Assert.Matches(
+            $"(?s)is blocked. Depth: 3.*{ids[0]} +delayed.*No route.*{ids[1]} +waiting.*--after {ids[1]}",
+            await RunAsync("queues group hooks shop --limit 2"));
+        Assert.Equal(ids[2], (string?)(await JsonAsync($"queues group hooks shop --after {ids[1]}"))["items"]![0]!["id"]);
+        (string Command, string Error)[] mistakes =
+        [
+            ("get hooks 7", "no item '7'"), ("purge hooks shop", "Add --yes"), ("purge hooks shpo --yes", "Check the group's name"),
+            ("group hokos shop", "no such queue"), ($"group hooks other --after {ids[0]}", "is not the ID"), ("group hooks ", "1 to 128"),
+        ];
+        foreach ((string command, string error) in mistakes)
+            Assert.Contains(error, await RunAsync($"queues {command}", exitCode: 1), StringComparison.Ordinal);
+        Assert.Equal("Deleted 3 items.\n", await RunAsync("queues purge hooks shop --yes"));
     }
 
     [Theory]

@@ -84,7 +84,7 @@ public sealed class FullDiskTests
     private static async Task ClearAsync(KeyValueStore store, string prefix)
     {
         DeleteResult deleted = await store.DeleteAsync(KeyRange.Prefix(prefix));
-        await store.EnsureCompactedAsync(deleted.Revision);
+        await store.CompactAsync(deleted.Revision);
         await UntilTakenAsync(store);
         await store.DeleteAsync("more");
     }

@@ -173,7 +173,7 @@ public sealed class KeyValueStoreTests
         Assert.Equal((2, 3), (compacted.RequestedRevision, compacted.CompactedRevision));
         Assert.Equal((5, 4), (future.RequestedRevision, future.CurrentRevision));
         Assert.NotNull(await member.Store.GetAsync("a", new ReadOptions { Revision = 3 }, Cancel));
-        await Assert.ThrowsAsync<CompactedException>(async () => await member.Store.CompactAsync(3, Cancel));
+        await member.Store.CompactAsync(3, Cancel);
         await Assert.ThrowsAsync<FutureRevisionException>(async () => await member.Store.CompactAsync(5, Cancel));
         await Assert.ThrowsAsync<CompactedException>(async () => await member.Store.TransactAsync(
             Transaction.Always(Operation.Put("x", "y"), Operation.Range(KeyRange.All, new RangeOptions { Revision = 1 })), Cancel));

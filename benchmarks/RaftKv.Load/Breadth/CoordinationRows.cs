@@ -4,6 +4,7 @@ using RaftKv.Objects;
 using static RaftKv.Load.Breadth.Bench;
 using static RaftKv.Load.Breadth.KeyRows;
 using static RaftKv.Load.Breadth.Row;
+using RaftKv.Transactions;
 
 namespace RaftKv.Load.Breadth;
 
@@ -196,7 +197,7 @@ internal static class CoordinationRows
 
     private static async Task TakeInGroupAsync(Bench b, string group)
     {
-        await b.Store.Queues.EnqueueAsync(Queue, Value, group);
+        await b.Store.TransactAsync(Transaction.Always(await b.Store.Queues.PrepareEnqueueAsync(Queue, Value, group)));
         await (await b.Store.Queues.TakeAsync(Queue))!.CompleteAsync();
     }
 

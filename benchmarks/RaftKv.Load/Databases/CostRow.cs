@@ -113,7 +113,7 @@ internal sealed record CostRow(string Name, string What, int Callers, double? Sp
     private async Task<Run> DrainAsync(Deployment system, int millis)
     {
         int count = Math.Max(10 * Callers, (int)(_drainRates.GetValueOrDefault(system) * millis / 1000));
-        string queue = Callers == 1 ? $"drain1-{await system.FollowerAsync()}" : $"drain{Callers}";
+        string queue = Name == Deliveries.GroupedQueue ? Name : Callers == 1 ? $"drain1-{await system.FollowerAsync()}" : $"drain{Callers}";
         await system.SendAsync("pause");
         await system.SendAsync($"fill {queue} {count}");
         Usage before = await system.UsageAsync();

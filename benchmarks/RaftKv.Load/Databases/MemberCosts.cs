@@ -46,6 +46,7 @@ internal sealed class MemberCosts : IMeasurement
     [
         new("drain8", "8 queue handlers", Callers: 8, Speedup: 1.4) { Operation = CostRow.Drain, Peer = Deployment.Postgres },
         new("drain64", "64 queue handlers", Callers: 64, Speedup: 1.1) { Operation = CostRow.Drain, Peer = Deployment.Postgres },
+        new(Deliveries.GroupedQueue, "64 queue handlers and 1,000 groups", Callers: 64, RateKept) { Operation = CostRow.Drain },
         new("drain-slow", "8 handlers that take 0 to 10 ms", Callers: 8, RateKept) { Operation = CostRow.Drain, Work = HandlerWork.Delay },
         new("drain-writes", "8 handlers that commit a put", Callers: 8, RateKept) { Operation = CostRow.Drain, Work = HandlerWork.Write },
         new(CostRow.Wake, "enqueue to an idle handler", Callers: 8, RateKept),

@@ -67,10 +67,11 @@ internal sealed class RaftKvBackend(KeyValueStore store, IDistributedCache cache
     public Task FillAsync(string queue, int count) =>
         Parallel.ForAsync(0, count, new ParallelOptions { MaxDegreeOfParallelism = Producers }, (_, _) => new ValueTask(EnqueueAsync(queue)));
 
+    // Release 0.11 has another signature of EnqueueAsync with a group.
     public Task FillGroupsAsync(int count) => Parallel.ForAsync(
         0, count, new ParallelOptions { MaxDegreeOfParallelism = Producers },
-        (number, token) =>
-            store.Queues.EnqueueAsync(Deliveries.GroupedQueue, WorkItem.Create(), WorkJson.Default.WorkItem, $"{number % Deliveries.Groups}", token));
+        async (number, token) => await store.TransactAsync(Transaction.Always(await store.Queues.PrepareEnqueueAsync(
+            Deliveries.GroupedQueue, WorkItem.Create(), WorkJson.Default.WorkItem, $"{number % Deliveries.Groups}", token)), token));
 
     public Task UpdateAsync() => store.UpdateAsync("updated", WorkJson.Default.Int64, static old => old + 1).AsTask();
 

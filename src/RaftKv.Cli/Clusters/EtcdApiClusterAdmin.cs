@@ -130,7 +130,7 @@ internal sealed class EtcdApiClusterAdmin(string[] endpoints, EtcdCredentials cr
         ClusterClient.DeleteAsync(range, null, cancellationToken).AsTask();
 
     public Task CompactAsync(long revision, CancellationToken cancellationToken) =>
-        ClusterClient.EnsureCompactedAsync(revision, cancellationToken).AsTask();
+        ClusterClient.CompactAsync(revision, cancellationToken).AsTask();
 
     public async Task<string> StartErasureAsync(bool isForced, CancellationToken cancellationToken)
     {

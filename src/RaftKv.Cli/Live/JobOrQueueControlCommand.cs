@@ -25,6 +25,9 @@ internal sealed record JobOrQueueControlCommand(string Name, string Operation, s
         Command command = new(Name, Description) { nameArgument, WorkPrefixOption.Create() };
         if (takesItemId)
             command.Add(itemIdArgument);
+        Argument<string>? groupArgument = Operation == JobAndQueueAdminHandler.PurgeGroupOperation ? QueueCommands.GroupArgument() : null;
+        if (groupArgument is not null)
+            command.Add(groupArgument);
         // Scripts pass --yes to every command, so those that never ask accept it too.
         yesOption.Hidden = ConfirmationWarning is null;
         command.Add(yesOption);
@@ -36,6 +39,7 @@ internal sealed record JobOrQueueControlCommand(string Name, string Operation, s
             {
                 Name = parsed.GetValue(nameArgument),
                 Id = takesItemId ? parsed.GetValue(itemIdArgument) : null,
+                Group = groupArgument is null ? null : parsed.GetValue(groupArgument),
                 WorkPrefix = WorkPrefixOption.ValueIn(parsed),
             };
             WorkChange change = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Change!;

@@ -20,7 +20,7 @@ internal static class KeyCommands
     {
         (Argument<string> keyArgument, Option<bool> hexOption, Option<long> revisionOption, Option<bool> serializableOption) =
             (KeyArgument(), HexOption(), RevisionOption(), SerializableOption());
-        Option<string?> fileOption = new("--file") { Description = "write the raw value to this file or pipe" };
+        Option<string?> fileOption = FileOption();
         Command command = new("get", "read the value of a key; fails if the key does not exist")
         {
             keyArgument,
@@ -34,22 +34,29 @@ internal static class KeyCommands
             byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(keyArgument)!, parsed.GetValue(hexOption));
             RangeOptions readOptions = new() { Revision = parsed.GetValue(revisionOption), Serializable = parsed.GetValue(serializableOption) };
             KeyValue? foundPair = null;
-            await cluster.ReadRangeAsync(KeyRange.Single(keyBytes), readOptions, pair => foundPair = pair, cancellationToken).ConfigureAwait(false);
-            ReadOnlyMemory<byte> value = foundPair?.Value ?? throw new IOException($"There is no key '{TerminalEscaper.Escape(keyBytes)}'.");
-            if (parsed.GetValue(fileOption) is { } path)
-            {
-                (long bytes, bool isStream) = await OutputFile.WriteAsync(
-                    path, stream => stream.WriteAsync(value, cancellationToken).AsTask(), cancellationToken).ConfigureAwait(false);
-                (isStream ? output.ToErrorStream() : output)
-                    .WriteJsonOrLines(format, KeyTextConverter.ToJson(foundPair, includeValue: false), $"Wrote {bytes} bytes to {path}");
-            }
-            else if (format == "json")
-                output.Write(format, KeyTextConverter.ToJson(foundPair, includeValue: true));
-            else if (output.IsTerminal)
-                output.WriteEscapedLine(TerminalEscaper.Escape(value.Span, keepsLineBreaks: true));
-            else
-                output.WriteRawLine(Utf8.IsValid(value.Span) ? foundPair.ValueText : throw new IOException(NotTextMessage));
+            await cluster.ReadRangeAsync(KeyRange.Single(keyBytes), readOptions, read => foundPair = read, cancellationToken).ConfigureAwait(false);
+            KeyValue pair = foundPair ?? throw new IOException($"There is no key '{TerminalEscaper.Escape(keyBytes)}'.");
+            await WriteValueAsync(output, pair, parsed.GetValue(fileOption), format, cancellationToken).ConfigureAwait(false);
         });
+    }
+
+    /// <summary>Prints a value, or writes it to the file if there is one.</summary>
+    public static async Task WriteValueAsync(
+        CommandOutputWriter output, KeyValue pair, string? path, string format, CancellationToken cancellationToken)
+    {
+        if (path is not null)
+        {
+            (long bytes, bool isStream) = await OutputFile.WriteAsync(
+                path, stream => stream.WriteAsync(pair.Value, cancellationToken).AsTask(), cancellationToken).ConfigureAwait(false);
+            (isStream ? output.ToErrorStream() : output)
+                .WriteJsonOrLines(format, KeyTextConverter.ToJson(pair, includeValue: false), $"Wrote {bytes} bytes to {path}");
+        }
+        else if (format == "json")
+            output.Write(format, KeyTextConverter.ToJson(pair, includeValue: true));
+        else if (output.IsTerminal)
+            output.WriteEscapedLine(TerminalEscaper.Escape(pair.Value.Span, keepsLineBreaks: true));
+        else
+            output.WriteRawLine(Utf8.IsValid(pair.Value.Span) ? pair.ValueText : throw new IOException(NotTextMessage));
     }
 
     public static Command CreateListCommand(CommandOutputWriter output, ClusterConnectionOptions options)
@@ -126,6 +133,8 @@ internal static class KeyCommands
     public static Argument<string> KeyArgument() => new("key") { Description = "the key" };
 
     public static Argument<string> PrefixArgument() => new("prefix") { Description = "the key prefix", DefaultValueFactory = _ => "" };
+
+    public static Option<string?> FileOption() => new("--file") { Description = "write the raw value to this file or pipe" };
 
     public static Option<bool> HexOption() => new("--hex") { Description = "keys are hexadecimal" };
 

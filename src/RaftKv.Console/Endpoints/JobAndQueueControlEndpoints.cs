@@ -24,7 +24,10 @@ internal sealed class JobAndQueueControlEndpoints(JobAndQueueAdminHandler adminH
             context, ConsoleJsonContext.Default.JobQueueActionRequest).ConfigureAwait(false);
         string kind = operation.Split('-')[0] is (CheckNames.Job or CheckNames.Partitions) and var named ? named : CheckNames.Queue;
         string name = await JobAndQueueAccessPolicy.RequireAccessAsync(guard, context, kind, actionRequest.Name).ConfigureAwait(false);
-        OperatorRequest request = new(operation) { Name = name, Id = actionRequest.Id, FencingToken = actionRequest.FencingToken };
+        OperatorRequest request = new(operation)
+        {
+            Name = name, Id = actionRequest.Id, FencingToken = actionRequest.FencingToken, Group = actionRequest.Group,
+        };
         WorkChange change = await adminHandler.RunControlCommandAsync(request, context.RequestAborted).ConfigureAwait(false);
         await ConsoleRequestGuard.SendJsonAsync(context, change, WorkJson.Default.WorkChange).ConfigureAwait(false);
     }

@@ -55,7 +55,7 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleRequestGuard
     {
         AdminActionRequest actionRequest = await ConsoleRequestGuard.ReadBodyAsync(
             context, ConsoleJsonContext.Default.AdminActionRequest).ConfigureAwait(false);
-        await store.EnsureCompactedAsync(actionRequest.Revision, context.RequestAborted).ConfigureAwait(false);
+        await store.CompactAsync(actionRequest.Revision, context.RequestAborted).ConfigureAwait(false);
         await SendSuccessAsync(context, $"The history before revision {actionRequest.Revision} is discarded.").ConfigureAwait(false);
     }
 

@@ -22,6 +22,8 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueAdminHandle
         console.MapGet("api/queues", guard.WrapReadHandler(ListAsync));
         console.MapGet("api/queue", guard.WrapReadHandler(SendQueueDetailsAsync));
         console.MapGet("api/queue/items", guard.WrapReadHandler(ListItemsAsync));
+        console.MapGet("api/queue/group", guard.WrapReadHandler(SendGroupAsync));
+        console.MapGet("api/queue/value", guard.WrapReadHandler(SendValueAsync));
         console.MapPost(
             "api/queue/requeue", guard.WrapWriteHandler(context => ChangeDeadLetterAsync(context, store.Queues.RequeueDeadLetterAsync, "requeued")));
         console.MapPost(
@@ -30,8 +32,7 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueAdminHandle
 
     private static QueueItemDto ToItemDto(ListedItem item) => new(
         item.Id, BytesPreviewDto.OfValue(item.Value.Span, ValuePreviewBytes) with { Length = item.ValueBytes }, item.Attempts, item.Reason,
-        item.Replica,
-        item.Since, item.DueTime, item.IsHung);
+        item.Replica, item.Since, item.DueTime, item.IsHung, item.State);
 
     private async Task ListAsync(HttpContext context)
     {
@@ -66,6 +67,35 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueAdminHandle
         QueueItemListing page = await adminHandler.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
         QueueItemsResponse response = new([.. page.Items.Select(ToItemDto)], page.Next);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.QueueItemsResponse).ConfigureAwait(false);
+    }
+
+    private async Task SendGroupAsync(HttpContext context)
+    {
+        IQueryCollection query = context.Request.Query;
+        string name = await RequireAccessAsync(context, query["name"]).ConfigureAwait(false);
+        OperatorRequest request = new(JobAndQueueAdminHandler.ListGroupItemsOperation)
+        {
+            Name = name, Group = query["group"], After = query["after"], Limit = ItemsPerPage,
+        };
+        QueueGroupListing group = await adminHandler.ReadGroupAsync(request, context.RequestAborted).ConfigureAwait(false);
+        QueueGroupResponse response = new(
+            group.State, group.Depth, group.SkippedItems, group.FirstItemId, [.. group.Page.Items.Select(ToItemDto)], group.Page.Next);
+        await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.QueueGroupResponse).ConfigureAwait(false);
+    }
+
+    private async Task SendValueAsync(HttpContext context)
+    {
+        string name = await RequireAccessAsync(context, context.Request.Query["name"]).ConfigureAwait(false);
+        string id = context.Request.Query["id"].ToString();
+        KeyValue? item = QueueItemIdCodec.IsValid(id)
+            ? await store.GetAsync(new QueueKeyLayout(name).ValuesOf(id).Key(id), null, context.RequestAborted).ConfigureAwait(false)
+            : null;
+        if (item is null)
+            throw new BadHttpRequestException($"The queue '{name}' has no such item. It may be completed.", StatusCodes.Status404NotFound);
+        BytesPreviewDto value = BytesPreviewDto.OfValue(item.Value.Span, int.MaxValue);
+        await ConsoleRequestGuard.SendJsonAsync(
+            context, value.Text is null ? value with { Hex = Convert.ToHexStringLower(item.Value.Span), IsCut = false } : value,
+            ConsoleJsonContext.Default.BytesPreviewDto).ConfigureAwait(false);
     }
 
     private async Task ChangeDeadLetterAsync(

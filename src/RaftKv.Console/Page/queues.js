@@ -2,6 +2,8 @@ import { age, count, data, element, noted, table } from "./dom.js";
 import { read } from "./calls.js";
 import { action, actions, badge, loader, pagedLoader, quiet, time } from "./work.js";
 
+import { groupLink, groupOrItemView, itemLink } from "./groups.js";
+
 const linkTo = name => `#/queues/${encodeURIComponent(name)}`;
 const since = item => item.since ? time(item.since) : "unknown";
 
@@ -38,14 +40,16 @@ const lists = {
 };
 
 // Lists the registered queues, or shows the named one with its items.
-export function queuesView(main, argument, status) {
+export function queuesView(main, argument, status, _, query) {
     const name = decodeURIComponent(argument);
+    if (name && (query.get("group") || query.get("item")))
+        return groupOrItemView(main, name, query, status?.mayWrite);
     const field = element("input", { type: "text", autocomplete: "off", spellcheck: "false", name: "queue", value: name });
     const form = element(
         "form", { class: "fields", onsubmit: event => { event.preventDefault(); location.hash = linkTo(field.value); } },
         element("label", {}, "Queue name", field), element("button", { type: "submit" }, "Show"));
     const summary = element("section", { class: "work" });
-    main.append(element("h1", {}, "Queues"), form, summary);
+    main.append(element("h1", {}, "Queues"), form, ...name ? [groupForm(name)] : [], summary);
     const loaders = [
         loader(summary, async () => name
             ? describeOne(await read("queue", { name }), status?.mayWrite)
@@ -55,6 +59,13 @@ export function queuesView(main, argument, status) {
     const update = () => loaders.forEach(load => load());
     update();
     return { update };
+}
+
+function groupForm(name) {
+    const field = element("input", { type: "text", autocomplete: "off", spellcheck: "false", name: "group" });
+    return element(
+        "form", { class: "fields", onsubmit: event => { event.preventDefault(); location.hash = groupLink(name, field.value).hash; } },
+        element("label", {}, "Group", field), element("button", { type: "submit" }, "Open group"));
 }
 
 // The last cell of each row holds its buttons.
@@ -71,13 +82,14 @@ function describeAll({ queues, hasMore }, mayWrite) {
 }
 
 function describeOne(queue, mayWrite) {
-    const { blockedGroups, blockedGroupCount } = queue;
-    const rows = blockedGroups.map(
-        blocked =>
-            [blocked.group, noted(blocked.isDeadLetter ? "Dead letter" : "Retrying", blocked.itemId), count(blocked.attempts), blocked.reason]);
+    const { name, blockedGroups, blockedGroupCount } = queue;
+    const rows = blockedGroups.map(blocked => [
+        groupLink(name, blocked.group), noted(blocked.isDeadLetter ? "Dead letter" : "Retrying", itemLink(name, blocked.itemId)),
+        count(blocked.attempts), count(blocked.backlog), blocked.reason,
+    ]);
     return [
         ...describeAll({ queues: [queue] }, mayWrite),
-        ...rows.length > 0 ? [element("h2", {}, "Blocked groups"), table(["Group", "Blocked by", "Attempts", "Reason"], rows)] : [],
+        ...rows.length > 0 ? [element("h2", {}, "Blocked groups"), table(["Group", "Blocked by", "Attempts", "Backlog", "Reason"], rows)] : [],
         blockedGroupCount > rows.length && quiet("More blocked groups are not listed. Their items are among the delayed items and dead letters."),
     ];
 }
@@ -116,7 +128,7 @@ function itemList(main, name, state, mayWrite) {
     main.append(section);
     return pagedLoader(section, after => read("queue/items", { name, state, after }), page => {
         const rows = page.items.map(item => [
-            noted(data(item.value), item.id), list.when(item), count(item.attempts), item.reason ?? list.noReason,
+            noted(data(item.value), itemLink(name, item.id)), list.when(item), count(item.attempts), item.reason ?? list.noReason,
             actions(...list.controls(name, item)),
         ]);
         return [rows.length === 0 ? quiet("No items.") : tableFor(mayWrite, ["Item", list.column, "Attempts", "Reason"], rows)];

@@ -16,6 +16,7 @@ namespace RaftKv.WebConsole.Responses;
 [JsonSerializable(typeof(ObjectsResponse))]
 [JsonSerializable(typeof(QueueResponse))]
 [JsonSerializable(typeof(QueueItemsResponse))]
+[JsonSerializable(typeof(QueueGroupResponse))]
 [JsonSerializable(typeof(JobQueueActionRequest))]
 [JsonSerializable(typeof(DeadLetterParameters))]
 [JsonSerializable(typeof(ErrorResponse))]

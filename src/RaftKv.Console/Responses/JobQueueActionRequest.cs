@@ -4,4 +4,5 @@ namespace RaftKv.WebConsole.Responses;
 /// <param name="Name">The name of the job or queue.</param>
 /// <param name="Id">The item's ID.</param>
 /// <param name="FencingToken">The run that the user saw, so that a later run is not canceled in its place.</param>
-internal sealed record JobQueueActionRequest(string? Name, string? Id, long? FencingToken);
+/// <param name="Group">The group of a queue.</param>
+internal sealed record JobQueueActionRequest(string? Name, string? Id, long? FencingToken, string? Group);

@@ -116,7 +116,7 @@ internal sealed class KvService(
     {
         try
         {
-            await store.CompactAsync(request.Revision, context.CancellationToken).ConfigureAwait(false);
+            await store.CompactOrThrowAsync(request.Revision, context.CancellationToken).ConfigureAwait(false);
         }
         catch (CompactedException) when (request.Physical)
         {

@@ -39,4 +39,7 @@ internal static partial class QueueLog
 
     [LoggerMessage(339, LogLevel.Information, "Attempt {Attempt} of item {Item} of the queue {Queue} is not counted, because no replica has crashed")]
     public static partial void Uncounted(ILogger logger, string item, string queue, int attempt);
+
+    [LoggerMessage(770, LogLevel.Debug, "Item {Item} of the queue {Queue} is postponed by {Delay}")]
+    public static partial void Postponed(ILogger logger, string item, string queue, TimeSpan delay);
 }

@@ -30,6 +30,8 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
         meter.CreateObservableGauge("raftkv.queue.ready", () => Observe(static status => status.Ready), "{item}");
         meter.CreateObservableGauge("raftkv.queue.oldest.age", () => Observe(static status => status.OldestAge?.TotalSeconds), "s");
         meter.CreateObservableGauge("raftkv.queue.dead_letters", () => Observe(static status => status.DeadLetters), "{item}");
+        meter.CreateObservableGauge("raftkv.queue.waiting.age", () => Observe(static status => status.OldestWaitingAge?.TotalSeconds), "s");
+        meter.CreateObservableGauge("raftkv.queue.blocked_groups", () => Observe(static status => status.BlockedGroupCount), "{group}");
         Task stopTask = Task.Delay(Timeout.InfiniteTimeSpan, time, stoppingToken);
         for (bool isRegistered = false; !stoppingToken.IsCancellationRequested;)
         {

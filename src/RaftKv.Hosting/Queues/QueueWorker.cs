@@ -27,7 +27,8 @@ internal sealed class QueueWorker<T>(
     public async Task RunAsync(CancellationToken stoppingToken, CancellationToken abortToken)
     {
         Monitor.Probe = CoordinationServices.GetOrCreateFor(store).Probes.Current;
-        QueueConsumerOptions consumerOptions = new(ReplicaName, options.Timeout, options.DelayAfterCrash, Observer: Monitor, ReadsTraceContext: true);
+        QueueConsumerOptions consumerOptions = new(
+            ReplicaName, options.Timeout, options.DelayAfterCrash, Observer: Monitor, ReadsTraceContext: true, options.AttemptsMax);
         QueueConsumer consumer = store.Queues.CreateConsumer(queueName, consumerOptions, _takeOptions.TimeToLive);
         TraceSuppressor.Suppress();
         using CancellationTokenRegistration stopRegistration = stoppingToken.Register(consumer.Dispatcher.StopWhenIdle);
@@ -157,7 +158,7 @@ internal sealed class QueueWorker<T>(
                 return handler(delivery, cancellationToken);
             },
             Writes = delivery.CompletionWrites,
-            TryComplete = writes => TryCompleteAsync(item, writes, slot, startedAt),
+            TryComplete = writes => TryCompleteAsync(item, writes, slot, startedAt, delivery.Outcome),
             // An expired lease says nothing about the handler, so the concurrency limit still applies to it.
             GracePeriodAfterLoss = () => item.WaitEntry.MayHaveExpired ? Timeout.InfiniteTimeSpan : AttemptSupervisor.CancellationGracePeriod,
             OnAbandoned = _ => QueueLog.Detached(logger, item.Id, queueName),
@@ -170,13 +171,25 @@ internal sealed class QueueWorker<T>(
     }
 
     // A handler that returns because it has lost its item may have done only part of its work.
-    private Task<bool> TryCompleteAsync(QueueItem item, Transaction writes, QueueHandlerSlot slot, long startedAt) => item.IsHeld
-        ? slot.TryCompleteAsync(item, writes, _clock.GetElapsedTime(startedAt))
-        : throw new AttemptSupervisor.AttemptFencedException();
+    private Task<bool> TryCompleteAsync(QueueItem item, Transaction writes, QueueHandlerSlot slot, long startedAt, QueueItemReturn? outcome) =>
+        !item.IsHeld ? throw new AttemptSupervisor.AttemptFencedException()
+        : outcome is null ? slot.TryCompleteAsync(item, writes, _clock.GetElapsedTime(startedAt))
+        : TryReturnAsync(item, writes, slot, outcome);
+
+    private async Task<bool> TryReturnAsync(QueueItem item, Transaction writes, QueueHandlerSlot slot, QueueItemReturn outcome)
+    {
+        if (!await slot.TryReturnAsync(item, outcome, writes).ConfigureAwait(false))
+            return false;
+        if (outcome.MakesDeadLetter(item))
+            QueueLog.Exhausted(logger, item.Id, queueName, item.Attempt, outcome.Reason);
+        else
+            QueueLog.Postponed(logger, item.Id, queueName, outcome.Delay!.Value);
+        return true;
+    }
 
     private async Task RetryOrDeadLetterAsync(QueueItem item, AttemptOutcome outcome)
     {
-        TimeSpan delay = options.DelayAfterFailure(item.Attempt);
+        TimeSpan delay = options.DelayAfterFailure(item.Attempt, StoreEnvironment.NextRandom(store));
         if (item.IsLastAttempt)
             QueueLog.DeadLettered(logger, item.Id, queueName, item.Attempt, outcome.Failure!);
         else

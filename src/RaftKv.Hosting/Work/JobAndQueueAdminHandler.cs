@@ -31,6 +31,8 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     public const string ResumeQueueOperation = "queue-resume";
     public const string RequeueDeadLettersOperation = "queue-requeue-all";
     public const string RetryRunningOperation = "queue-retry-running";
+    public const string ListGroupItemsOperation = "queue-group";
+    public const string PurgeGroupOperation = "queue-purge";
     public const string RetryItemOperation = "item-retry";
     public const string DeleteItemOperation = "item-delete";
 
@@ -47,7 +49,7 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     public static IReadOnlyList<string> WriteOperations { get; } =
     [
         PauseJobOperation, ResumeJobOperation, RunJobOperation, CancelJobOperation, SkipJobOperation, RemoveJobOperation, PauseQueueOperation,
-        ResumeQueueOperation, RequeueDeadLettersOperation, RetryRunningOperation, RetryItemOperation, DeleteItemOperation,
+        ResumeQueueOperation, RequeueDeadLettersOperation, RetryRunningOperation, RetryItemOperation, DeleteItemOperation, PurgeGroupOperation,
         PausePartitionsOperation, ResumePartitionsOperation, RestartPartitionOperation,
     ];
 
@@ -80,6 +82,7 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
             new() { Queues = new([await RequireKnownQueueAsync(RequireName(request), cancellationToken).ConfigureAwait(false)], false) },
         QueueStatusOperation => new() { Queues = await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false) },
         ListQueueItemsOperation => new() { Items = await ListItemsOfKnownQueueAsync(request, cancellationToken).ConfigureAwait(false) },
+        ListGroupItemsOperation => new() { Group = await ReadGroupAsync(request, cancellationToken).ConfigureAwait(false) },
         _ => new() { Change = await RunControlCommandAsync(request, cancellationToken).ConfigureAwait(false) },
     };
 
@@ -118,14 +121,33 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
             "dead" => QueueItemState.Dead,
             _ => throw InvalidTargetError("The state must be running, delayed or dead."),
         };
-        if (request.After is { } afterId && !QueueItemIdCodec.IsValid(afterId))
+        return await ListPagesAsync(
+            request, (after, limit) => store.Queues.ListItemsAsync(RequireName(request), state, after, limit, cancellationToken))
+            .ConfigureAwait(false);
+    }
+
+    public async Task<QueueGroupListing> ReadGroupAsync(OperatorRequest request, CancellationToken cancellationToken)
+    {
+        (string name, string group) = (RequireName(request), request.Group ?? "");
+        QueueGroupStatus status = await store.Queues.GetGroupStatusAsync(name, group, cancellationToken).ConfigureAwait(false);
+        QueueItemListing page = await ListPagesAsync(
+            request, (after, limit) => store.Queues.ListGroupItemsAsync(name, group, after, limit, cancellationToken)).ConfigureAwait(false);
+        if (page.Items.Count == 0)
+            await RequireKnownQueueAsync(name, cancellationToken).ConfigureAwait(false);
+        string state = status.IsBlocked ? "blocked" : status.FirstItem is { } first ? NameOf(first.State) : "empty";
+        return new QueueGroupListing(state, status.Depth, status.SkippedItems, status.FirstItem?.Id, page);
+    }
+
+    private static async Task<QueueItemListing> ListPagesAsync(OperatorRequest request, Func<string?, int, ValueTask<QueueItemPage>> readPage)
+    {
+        if (request.After is { } afterId
+            && (!QueueItemIdCodec.IsValid(afterId) || (request.Group is not null && QueueItemIdCodec.GroupOf(afterId) != request.Group)))
             throw InvalidTargetError($"'{afterId}' is not the ID of an item. Use the value that the previous page returned.");
         // A page of large items ends early. Only their previews are kept, so the listing can go on.
         (List<ListedItem> items, string? next) = ([], request.After);
         do
         {
-            QueueItemPage page = await store.Queues.ListItemsAsync(RequireName(request), state, next, request.Limit - items.Count, cancellationToken)
-                .ConfigureAwait(false);
+            QueueItemPage page = await readPage(next, request.Limit - items.Count).ConfigureAwait(false);
             items.AddRange(page.Items.Select(ToListedItem));
             next = page.Next;
         }
@@ -149,6 +171,7 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
             request.Operation, RequireName(request), cancellationToken),
         RetryItemOperation => RetryItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
         DeleteItemOperation => DeleteItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
+        PurgeGroupOperation => PurgeGroupAsync(RequireName(request), request.Group ?? "", cancellationToken),
         _ => throw new RaftKvException($"The member runs an older release, which lacks the operation {request.Operation}.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.FormatNotSpoken,
@@ -223,15 +246,31 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
 
     private async Task<WorkChange> RequeueAllAsync(string name, CancellationToken cancellationToken)
     {
+        long count = await CountChangesAsync(store.Queues.RequeueDeadLettersAsync(name, cancellationToken), "Not all dead letters were requeued.")
+            .ConfigureAwait(false);
+        return new WorkChange($"Requeued {FindingFormatter.FormatCount(count, "dead letter")}.");
+    }
+
+    private async Task<WorkChange> PurgeGroupAsync(string name, string group, CancellationToken cancellationToken)
+    {
+        await RequireKnownQueueAsync(name, cancellationToken).ConfigureAwait(false);
+        long count = await CountChangesAsync(store.Queues.PurgeGroupAsync(name, group, cancellationToken), "Not all items were deleted.")
+            .ConfigureAwait(false);
+        return count > 0
+            ? new WorkChange($"Deleted {FindingFormatter.FormatCount(count, "item")}.")
+            : throw InvalidTargetError($"The queue '{name}' has no item in the group '{group}'. Check the group's name.");
+    }
+
+    private static async Task<long> CountChangesAsync(ValueTask<long> changes, string textAfterFailure)
+    {
         try
         {
-            long count = await store.Queues.RequeueDeadLettersAsync(name, cancellationToken).ConfigureAwait(false);
-            return new WorkChange($"Requeued {FindingFormatter.FormatCount(count, "dead letter")}.");
+            return await changes.ConfigureAwait(false);
         }
         catch (RaftKvException failure)
         {
             // The failure's outcome is that of one write among many.
-            string message = $"Not all dead letters were requeued. Repeat the request for the rest. {failure.Message}";
+            string message = $"{textAfterFailure} Repeat the request for the rest. {failure.Message}";
             throw new RaftKvException(message, WriteOutcome.Unknown, null, failure) { Error = failure.Error };
         }
     }
@@ -257,7 +296,9 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
 
     private static ListedItem ToListedItem(QueueItemInfo item) => new(
         item.Id, item.Value[..Utf8Truncation.TruncatedLength(item.Value.Span, PreviewBytesMax)].ToArray(), item.Value.Length, item.Attempts,
-        item.Reason, item.Replica, item.Since, item.DueTime, item.IsOverdue);
+        item.Reason, item.Replica, item.Since, item.DueTime, item.IsOverdue, NameOf(item.State));
+
+    private static string NameOf(QueueItemState state) => state.ToString().ToLowerInvariant();
 
     private static string RequireName(OperatorRequest request) =>
         string.IsNullOrEmpty(request.Name) ? throw InvalidTargetError("The name is empty.") : request.Name;

@@ -44,6 +44,8 @@ internal record QueueSummary(string Name, long Depth, long Ready, double? Oldest
     {
         QueueStatus status = await store.Queues.GetStatusAsync(name, cancellationToken).ConfigureAwait(false);
         QueueConsumerActivity activity = await store.Queues.GetActivityAsync(name, cancellationToken).ConfigureAwait(false);
+        long[] backlogs = await store.Queues.CountBacklogsAsync(name, status.BlockedGroups.Select(static group => group.ItemId), cancellationToken)
+            .ConfigureAwait(false);
         return new QueueSummary(name, status.Depth, status.Ready, status.OldestAge?.TotalSeconds, status.DeadLetters)
         {
             Running = activity.RunningCount,
@@ -53,8 +55,8 @@ internal record QueueSummary(string Name, long Depth, long Ready, double? Oldest
             IsPaused = status.IsPaused,
             WaitingInGroups = status.WaitingInGroups,
             BlockedGroupCount = status.BlockedGroupCount,
-            BlockedGroups = [.. status.BlockedGroups.Select(
-                static group => new BlockedGroupSummary(group.Group, group.ItemId, group.IsDeadLetter, group.Attempts, group.Reason))],
+            BlockedGroups = [.. status.BlockedGroups.Zip(backlogs, static (group, backlog) =>
+                new BlockedGroupSummary(group.Group, group.ItemId, group.IsDeadLetter, group.Attempts, group.Reason, backlog))],
             IsStalled = status is { Ready: > 0, IsPaused: false } && status.OldestAge > StallThreshold && (activity.RunningCount > 0
                 ? activity.YoungestAttemptAge > StallThreshold
                 : activity.ConsumerCount > 0 && await StaysUntouchedAsync(store, name, status.Revision, cancellationToken).ConfigureAwait(false)),
@@ -78,5 +80,5 @@ internal record QueueSummary(string Name, long Depth, long Ready, double? Oldest
     }
 }
 
-/// <inheritdoc cref="BlockedGroup"/>
-internal sealed record BlockedGroupSummary(string Group, string ItemId, bool IsDeadLetter, int Attempts, string? Reason);
+/// <summary>A <see cref="BlockedGroup"/>, and how many items wait behind its first. Release 0.11 does not report that number.</summary>
+internal sealed record BlockedGroupSummary(string Group, string ItemId, bool IsDeadLetter, int Attempts, string? Reason, long? Backlog);

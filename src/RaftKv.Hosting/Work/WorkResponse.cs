@@ -21,6 +21,8 @@ internal sealed record WorkResponse
 
     public QueueItemListing? Items { get; init; }
 
+    public QueueGroupListing? Group { get; init; }
+
     public WorkChange? Change { get; init; }
 }
 
@@ -30,10 +32,13 @@ internal sealed record QueueList(IReadOnlyList<QueueSummary> Queues, bool HasMor
 /// <summary>A page of a queue's items. <c>Next</c> continues the listing, and is null on the last page.</summary>
 internal sealed record QueueItemListing(IReadOnlyList<ListedItem> Items, string? Next);
 
+/// <summary>A group's figures, and a page of its items. <c>State</c> is <c>blocked</c>, <c>empty</c>, or that of the first item.</summary>
+internal sealed record QueueGroupListing(string State, long Depth, long SkippedItems, string? FirstItemId, QueueItemListing Page);
+
 /// <summary>An item with the beginning of its value. <c>ValueBytes</c> is the size of the whole value.</summary>
 internal sealed record ListedItem(
     string Id, ReadOnlyMemory<byte> Value, int ValueBytes, int Attempts, string? Reason, string? Replica, DateTimeOffset? Since,
-    DateTimeOffset? DueTime, bool IsHung);
+    DateTimeOffset? DueTime, bool IsHung, string? State);
 
 /// <summary>A change that was made.</summary>
 /// <param name="Text">What was done.</param>

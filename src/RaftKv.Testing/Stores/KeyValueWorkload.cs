@@ -664,10 +664,6 @@ internal sealed class KeyValueWorkload : Workload
         {
             // A member whose state the simulator has corrupted may fail in any way.
         }
-        catch (CompactedException)
-        {
-            // The revision was already compacted.
-        }
         catch (RaftKvException)
         {
             // The compaction's outcome does not affect the checks.

@@ -94,6 +94,9 @@ internal sealed record OperatorRequest(string Operation)
     /// <summary>The ID of a queue's item, or the number of a partition.</summary>
     public string? Id { get; init; }
 
+    /// <summary>The group of a queue.</summary>
+    public string? Group { get; init; }
+
     /// <summary>The state of the items to list.</summary>
     public string? State { get; init; }
 

@@ -6,6 +6,10 @@ namespace RaftKv.Transactions;
 /// <remarks>It runs when a transaction is built, so a decorator that copies operations sees the final writes (docs/internals/queues.md).</remarks>
 internal sealed class EnqueueOrderer
 {
+    // Each item of a group has a condition for each of its siblings. These limits bound the size of the request, and the depth of its nesting.
+    private const int SiblingConditionsMax = 1024;
+    private const int SiblingsMax = 32;
+
     private readonly Dictionary<string, (string Id, int Index)> _lastItemByQueue = [];
     private readonly Dictionary<(string Queue, string Group), GroupState> _groups = [];
 
@@ -14,7 +18,11 @@ internal sealed class EnqueueOrderer
     {
         int count = 0;
         foreach (Operation operation in branch)
-            count += operation is not { HasEnqueue: true } ? 0 : operation.Enqueue is null or { Index: 0, OpensGroup: true, AddsItem: true } ? 1 : 2;
+        {
+            count += operation is not { HasEnqueue: true } ? 0
+                : operation.Enqueue is null or { Index: 0, OpensGroup: true, AddsItem: true, SiblingIds: null } ? 1
+                : 2;
+        }
         // A single item needs no order, and a nested transaction has ordered its own items.
         return count < 2 ? branch : new EnqueueOrderer().OrderAll(branch);
     }
@@ -23,6 +31,13 @@ internal sealed class EnqueueOrderer
     {
         for (int position = 0; position < branch.Length; position++)
             FindGroups(branch[position], position, isNested: false);
+        int groupedCount = _groups.Values.Sum(static group => group.ItemIds.Count);
+        foreach (GroupState group in _groups.Values.Where(static group => group.ItemIds.Count > 1))
+        {
+            // The first item opens the group, and the last one is stored the longest.
+            int siblingCount = Math.Clamp(SiblingConditionsMax / groupedCount, 2, SiblingsMax);
+            group.SiblingIds = [group.FirstItem.Id, .. group.ItemIds.Skip(1).TakeLast(siblingCount - 1)];
+        }
         return
         [
             .. Rewrite(branch),
@@ -39,7 +54,8 @@ internal sealed class EnqueueOrderer
             if (_groups.TryGetValue((item.QueueName, name), out GroupState? group))
                 group.SpansOperations |= position != group.FirstPosition;
             else
-                _groups.Add((item.QueueName, name), new GroupState(item, position, isNested));
+                _groups.Add((item.QueueName, name), group = new GroupState(item, position, isNested));
+            group.ItemIds.Add(item.Id);
         }
         else if (operation is TransactionOperation { Enqueue: null, HasEnqueue: true, Transaction: var nested })
         {
@@ -74,7 +90,10 @@ internal sealed class EnqueueOrderer
         bool opensGroup = group is null || (group.KeepsOpenings ? mark.OpensGroup : group is { IsFirstNested: false, LastIndex: null });
         _lastItemByQueue[item.QueueName] = (item.Id, index);
         group?.LastIndex = index;
-        return (index, opensGroup) == (mark.Index, mark.OpensGroup) ? operation : item.ToOperation(index, opensGroup);
+        string[]? siblingIds = group is { KeepsOpenings: true } ? mark.SiblingIds : group?.SiblingIds;
+        return (index, opensGroup, siblingIds) == (mark.Index, mark.OpensGroup, mark.SiblingIds)
+            ? operation
+            : item.ToOperation(index, opensGroup, siblingIds);
     }
 
     private GroupState? GroupOf(PreparedEnqueue item) => item.Group is null ? null : _groups.GetValueOrDefault((item.QueueName, item.Group));
@@ -85,6 +104,10 @@ internal sealed class EnqueueOrderer
         public bool SpansOperations { get; set; }
 
         public int? LastIndex { get; set; }
+
+        public List<string> ItemIds { get; } = [];
+
+        public string[]? SiblingIds { get; set; }
 
         /// <summary>Whether all items are in one nested transaction, which has already chosen where the group is opened.</summary>
         public bool KeepsOpenings => IsFirstNested && !SpansOperations;

@@ -16,6 +16,9 @@ public abstract class Operation
     /// <summary>Whether the operation contains a put in any branch.</summary>
     internal bool HasPut => this is PutOperation or TransactionOperation { Transaction.HasPut: true };
 
+    /// <summary>Whether one of its puts is not <see cref="PutOperation.IsPartOfDeletion"/>.</summary>
+    internal bool HasOrdinaryPut => this is PutOperation { IsPartOfDeletion: false } or TransactionOperation { Transaction.HasOrdinaryPut: true };
+
     /// <summary>Whether the operation contains a put with a time to live in any branch.</summary>
     internal bool HasTimeToLive => this is PutOperation { TimeToLive: not null } or TransactionOperation { Transaction.HasTimeToLive: true };
 

@@ -15,10 +15,11 @@ internal abstract class PreparedEnqueue(string queueName, string id, string? gro
     /// <summary>Returns the operation that adds the item.</summary>
     /// <param name="index">The items of one commit are delivered by this index, and then by their IDs.</param>
     /// <param name="opensGroup">Whether the operation opens the item's group if that is empty. A branch may do that only once for a group.</param>
-    public Operation ToOperation(int index = 0, bool opensGroup = true)
+    /// <param name="siblingIds">Items of the same group and transaction. If one of them is stored, the transaction is a repeat.</param>
+    public Operation ToOperation(int index = 0, bool opensGroup = true, string[]? siblingIds = null)
     {
-        Operation operation = BuildWrites(index, opensGroup);
-        operation.Enqueue = new EnqueueMark(this, index, opensGroup, AddsItem: true);
+        Operation operation = BuildWrites(index, opensGroup, siblingIds ?? []);
+        operation.Enqueue = new EnqueueMark(this, index, opensGroup, AddsItem: true, siblingIds);
         return operation;
     }
 
@@ -30,10 +31,10 @@ internal abstract class PreparedEnqueue(string queueName, string id, string? gro
         return operation;
     }
 
-    protected abstract Operation BuildWrites(int index, bool opensGroup);
+    protected abstract Operation BuildWrites(int index, bool opensGroup, string[] siblingIds);
 
     protected abstract Operation BuildGroupOpening();
 }
 
 /// <summary>What an operation of a <see cref="PreparedEnqueue"/> was built from.</summary>
-internal sealed record EnqueueMark(PreparedEnqueue Item, int Index, bool OpensGroup, bool AddsItem);
+internal sealed record EnqueueMark(PreparedEnqueue Item, int Index, bool OpensGroup, bool AddsItem, string[]? SiblingIds = null);

@@ -41,5 +41,8 @@ public sealed class PutOperation : Operation
     /// <summary>A second put that is committed with this one if the transaction has room. Only a put without options can have one.</summary>
     internal Operation? OptionalPut { get; init; }
 
+    /// <summary>Whether the put only replaces a key as part of a deletion, and so frees space.</summary>
+    internal bool IsPartOfDeletion { get; init; }
+
     internal bool HasNoLeaseOrKeepOptions => Lease == 0 && !KeepsValue && !KeepsLease;
 }

@@ -30,6 +30,7 @@ public sealed class Transaction
             Operation operation = i < success.Length ? success[i] : failure[i - success.Length];
             IsReadOnly &= operation is RangeOperation or TransactionOperation { Transaction.IsReadOnly: true };
             HasPut |= operation is { HasPut: true };
+            HasOrdinaryPut |= operation is { HasOrdinaryPut: true };
             HasTimeToLive |= operation is { HasTimeToLive: true };
             ReadsHistory |= operation is { ReadsHistory: true };
             HasEnqueue |= operation is { HasEnqueue: true };
@@ -60,6 +61,9 @@ public sealed class Transaction
 
     /// <inheritdoc cref="Operation.HasPut"/>
     internal bool HasPut { get; }
+
+    /// <inheritdoc cref="Operation.HasOrdinaryPut"/>
+    internal bool HasOrdinaryPut { get; }
 
     internal bool HasTimeToLive { get; }
 

@@ -7,7 +7,6 @@ namespace RaftKv.Client.Tests.Queues;
 /// <summary>The items of a group are handled one at a time, in commit order, on every kind of store.</summary>
 public sealed class QueueGroupTests(Homes homes)
 {
-    private static readonly TakeOptions NoWait = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = Homes.LeaseTime };
     private static readonly TakeOptions Twice = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = Homes.LeaseTime, AttemptsMax = 2 };
 
     public static TheoryData<Home> Kinds { get; } = [Home.Embedded, Home.Server, Homes.EtcdRow];
@@ -15,7 +14,7 @@ public sealed class QueueGroupTests(Homes homes)
     [Theory, MemberData(nameof(Kinds))]
     public async Task A_running_item_holds_back_only_its_own_group(Home home)
     {
-        Queue queue = await OpenAsync(home, "group-parallel");
+        GroupedQueue queue = await OpenAsync(home, "group-parallel");
         await queue.AddAsync("a1", "a2", "b1");
         await queue.Store.Queues.EnqueueAsync(queue.Name, "plain"u8.ToArray(), group: null);
 
@@ -34,7 +33,7 @@ public sealed class QueueGroupTests(Homes homes)
     [Theory, MemberData(nameof(Kinds))]
     public async Task A_group_follows_commits_and_operations_with_rising_numbers(Home home)
     {
-        Queue queue = await OpenAsync(home, "group-order");
+        GroupedQueue queue = await OpenAsync(home, "group-order");
         List<Operation> items = [];
         for (int i = 39; i >= 0; i--)
             items.Insert(0, await queue.PrepareAsync($"a{i}"));
@@ -50,7 +49,7 @@ public sealed class QueueGroupTests(Homes homes)
         await queue.Store.TransactAsync(async transaction =>
         {
             await queue.Store.Queues.EnqueueAsync(transaction, queue.Name, "a40"u8.ToArray(), "a");
-            string id = await queue.Store.Queues.ScheduleAsync(transaction, queue.Name, "a-canceled"u8.ToArray(), "a");
+            string id = await queue.Store.Queues.EnqueueAsync(transaction, queue.Name, "a-canceled"u8.ToArray(), "a");
             Assert.True(await queue.Store.Queues.CancelAsync(transaction, queue.Name, id));
             Assert.False(await queue.Store.Queues.CancelAsync(transaction, queue.Name, id));
             await queue.Store.Queues.EnqueueAsync(transaction, queue.Name, "a41"u8.ToArray(), "a");
@@ -64,7 +63,7 @@ public sealed class QueueGroupTests(Homes homes)
     [Theory, MemberData(nameof(Kinds))]
     public async Task A_retry_and_a_dead_letter_block_their_group_and_keep_their_number(Home home)
     {
-        Queue queue = await OpenAsync(home, "group-blocked");
+        GroupedQueue queue = await OpenAsync(home, "group-blocked");
         await queue.AddAsync("a1", "a2", "b1");
         QueueItem first = await queue.TakeAsync("a1", Twice);
 
@@ -75,7 +74,7 @@ public sealed class QueueGroupTests(Homes homes)
         await (await queue.TakeAsync("a1", Twice)).AbandonAsync(reason: "down");
         await AssertBlockedAsync(isDead: true, attempts: 2);
         DeadLetter letter = await queue.Store.Queues.ListDeadLettersAsync(queue.Name).SingleAsync();
-        Assert.Equal(("a", "a1"), (letter.Group, letter.ValueText));
+        Assert.Equal(("a", "\"a1\""), (letter.Group, letter.ValueText));
         Assert.True(await queue.Store.Queues.RequeueDeadLetterAsync(queue.Name, first.Id));
         // A lost claim brings the same item first again.
         await queue.Store.Leases.RevokeAsync((await queue.TakeAsync("a1")).WaitEntry.Lease.Id);
@@ -94,8 +93,8 @@ public sealed class QueueGroupTests(Homes homes)
     [Theory, MemberData(nameof(Kinds))]
     public async Task A_group_can_continue_after_dead_letters_and_still_runs_one_item_at_a_time(Home home)
     {
-        Queue queue = await OpenAsync(home, "group-continued");
-        TakeOptions once = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = Homes.LeaseTime, AttemptsMax = 1, ContinuesGroupAfterDeadLetter = true };
+        GroupedQueue queue = await OpenAsync(home, "group-continued");
+        TakeOptions once = GroupedQueue.Continuing;
         await queue.AddAsync("a1", "a2", "a3");
         QueueItem a1 = await queue.TakeAsync("a1", once);
         await a1.AbandonAsync();
@@ -116,7 +115,7 @@ public sealed class QueueGroupTests(Homes homes)
     [Theory, MemberData(nameof(Kinds))]
     public async Task The_next_item_waits_until_the_holder_of_a_canceled_item_knows(Home home)
     {
-        Queue queue = await OpenAsync(home, "group-canceled");
+        GroupedQueue queue = await OpenAsync(home, "group-canceled");
         string[] ids = await queue.AddAsync("a1", "a2", "a3", "a4");
         QueueItem a1 = await queue.TakeAsync("a1");
 
@@ -135,7 +134,7 @@ public sealed class QueueGroupTests(Homes homes)
     [Theory, MemberData(nameof(Kinds))]
     public async Task A_completion_can_cancel_and_enqueue_items_of_its_own_group(Home home)
     {
-        Queue queue = await OpenAsync(home, "group-chained");
+        GroupedQueue queue = await OpenAsync(home, "group-chained");
         string[] ids = await queue.AddAsync("a1", "a2", "a3");
 
         await (await queue.TakeAsync("a1")).CompleteAsync([queue.Store.Queues.PrepareCancel(queue.Name, ids[1])]);
@@ -147,7 +146,7 @@ public sealed class QueueGroupTests(Homes homes)
     [Fact]
     public async Task A_transaction_has_room_for_128_items_in_groups()
     {
-        Queue queue = await OpenAsync(Home.Server, "group-full");
+        GroupedQueue queue = await OpenAsync(Home.Server, "group-full");
 
         await queue.Store.TransactAsync(async transaction =>
         {
@@ -162,7 +161,7 @@ public sealed class QueueGroupTests(Homes homes)
     [Fact]
     public async Task A_group_is_any_text_of_1_to_128_bytes()
     {
-        Queue queue = await OpenAsync(Home.Embedded, "group-names");
+        GroupedQueue queue = await OpenAsync(Home.Embedded, "group-names");
         string[] groups = ["a", "a/000", "a.date", "a%2F000", "Gerät 7\n", new string('x', 128)];
         foreach (string group in groups)
             await queue.Store.Queues.EnqueueAsync(queue.Name, "item"u8.ToArray(), group);
@@ -176,45 +175,5 @@ public sealed class QueueGroupTests(Homes homes)
         }
     }
 
-    private async Task<Queue> OpenAsync(Home home, string name) => new(await homes.OpenAsync(home), name);
-
-    // An item's group is the first letter of its value.
-    private sealed record Queue(IKeyValueStore Store, string Name)
-    {
-        public async Task<string[]> AddAsync(params string[] values)
-        {
-            List<string> ids = [];
-            foreach (string value in values)
-                ids.Add(await Store.Queues.ScheduleAsync(Name, KeyRange.ToUtf8(value), value[..1]));
-            return [.. ids];
-        }
-
-        public ValueTask<Operation> PrepareAsync(string value) => Store.Queues.PrepareEnqueueAsync(Name, KeyRange.ToUtf8(value), value[..1]);
-
-        public ValueTask<QueueStatus> GetStatusAsync() => Store.Queues.GetStatusAsync(Name);
-
-        public async Task<QueueItem> TakeAsync(string expected, TakeOptions? options = null)
-        {
-            QueueItem? item = await Store.Queues.TakeAsync(Name, options ?? NoWait);
-            Assert.Equal(expected, item?.ValueText);
-            return item!;
-        }
-
-        public async Task AssertNothingIsReadyAsync() => Assert.Null(await Store.Queues.TakeAsync(Name, NoWait));
-
-        /// <summary>Completes the items, checks that the queue leaves no key behind, and returns the items' numbers.</summary>
-        public async Task<long[]> DrainAsync(params string[] expected)
-        {
-            List<long> numbers = [];
-            foreach (string value in expected)
-            {
-                QueueItem item = await TakeAsync(value);
-                numbers.Add(item.SequenceNumber);
-                await item.CompleteAsync();
-            }
-            await AssertNothingIsReadyAsync();
-            Assert.Empty((await Store.RangeAsync(KeyRange.Prefix($"{Name}/"))).Items.Select(static pair => pair.KeyText));
-            return [.. numbers];
-        }
-    }
+    private async Task<GroupedQueue> OpenAsync(Home home, string name) => new(await homes.OpenAsync(home), name);
 }

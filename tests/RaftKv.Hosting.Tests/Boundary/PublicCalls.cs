@@ -129,8 +129,9 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("delete dead letter", () => queues.DeleteDeadLetterAsync("q", id));
         Call("enqueue in a group", () => queues.EnqueueAsync("grouped", Bytes, group: "g"));
         Call("prepare in a group", () => queues.PrepareEnqueueAsync("grouped", Bytes, group: "g"));
-        Call("schedule in a group", () => queues.ScheduleAsync("grouped", Bytes, group: "g"));
-        Call("prepare schedule in a group", () => queues.PrepareScheduleAsync("grouped", Bytes, group: "g"));
+        Call("group status", () => queues.GetGroupStatusAsync("grouped", "g"));
+        Call("list a group", () => queues.ListGroupItemsAsync("grouped", "g"));
+        Call("purge a group", () => queues.PurgeGroupAsync("grouped", "g"));
     }
 
     public void OfIntegrations(IKeyValueStore store)

@@ -162,6 +162,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
 
         listener.RecordObservableInstruments();
         Assert.Equal((2, 1), (seen["depth"], seen["ready"]));
+        Assert.Equal((seen["oldest.age"], 0), (seen["waiting.age"], seen["blocked_groups"]));
     }
 
     [Theory]
@@ -253,7 +254,8 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
     [Fact]
     public void The_backoff_doubles_up_to_its_limit() => Assert.Equal(
         [1, 2, 4, 256, 300, 300],
-        ((int[])[1, 2, 3, 9, 10, int.MaxValue]).Select(attempt => new QueueHandlerOptions().DelayAfterFailure(attempt).TotalSeconds));
+        ((int[])[1, 2, 3, 9, 10, int.MaxValue])
+            .Select(attempt => new QueueHandlerOptions().DelayAfterFailure(attempt, random: attempt < 10 ? 0 : 7).TotalSeconds));
 
     [Fact]
     public void An_invalid_option_or_a_second_handler_is_refused_at_registration()

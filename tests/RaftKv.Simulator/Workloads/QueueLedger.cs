@@ -51,7 +51,10 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
         app.Require(mayBeEarly || HasPassed(item.SentMicros, item.Delay), $"Item {item.Number} is delivered before its delay has passed.");
         // A reason proves that the previous attempt has given the item back, and has not merely lost it.
         if (!item.IsRetriedNow && long.TryParse(delivery.PreviousReason?.Split(' ')[^1], CultureInfo.InvariantCulture, out long failedAt))
-            app.Require(HasPassed(failedAt, options.DelayAfterFailure(delivery.Attempt - 1)), $"Item {item.Number} is retried during its backoff.");
+        {
+            TimeSpan shortestDelay = options.DelayAfterFailure(delivery.Attempt - 1, random: 0);
+            app.Require(HasPassed(failedAt, shortestDelay), $"Item {item.Number} is retried during its backoff.");
+        }
         app.Require(!IsShutdown(delivery.PreviousReason), $"A shutdown counts as a failure of item {item.Number}: {delivery.PreviousReason}");
         // A replica that cannot take an attempt back before it ends looks like a crash, which delays the item.
         if (item is { IsRetriedNow: false, Shutdown: var (token, micros) } && token == item.Attempts.Keys[^1] && token < delivery.FencingToken)

@@ -19,7 +19,7 @@ public sealed class LogSpaceTests
         byte[] value = Incompressible.Bytes(Megabyte / 8);
 
         for (int i = 0; i < 1000; i++)
-            await store.EnsureCompactedAsync((await PutAsync(store, value)).Revision);
+            await store.CompactAsync((await PutAsync(store, value)).Revision);
     }
 
     [Long]

@@ -384,6 +384,13 @@ public sealed class OptimisticTransaction
         }
     }
 
+    /// <summary>Returns the queue items that were added so far.</summary>
+    internal PreparedEnqueue[] GetEnqueuedItems()
+    {
+        lock (_lock)
+            return [.. (_preparedPuts ?? []).Select(static prepared => prepared.Value.Enqueue?.Item).OfType<PreparedEnqueue>()];
+    }
+
     internal Operation? FindPrepared(string key)
     {
         lock (_lock)

@@ -43,7 +43,7 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout k
         if (itemsToRelease.Length > 0)
             await context.Store.TryCommitAsync(Transaction.Always([.. itemsToRelease.Select(EndDelayOperation)])).InPlace();
         foreach (DelayedItem item in itemsToRelease)
-            view.ItemIndex.AddOrReplace(new ReadyQueueItem(item.Id, Attempts: null));
+            view.ItemIndex.AddOrReplace(new ReadyQueueItem(item.Id, Attempts: null, ReturnRevision: view.SyncedRevision));
         return dueByMajority.Length > 0;
     }
 

@@ -10,7 +10,7 @@ internal sealed class HostedQueueDispatcher(QueueContext context, QueueKeyLayout
 
     protected override async ValueTask<TimeSpan?> RunRoundAsync()
     {
-        if (BatchWindow.ShouldWait(Consumers.Count, View.ItemIndex.ReadyItems.Count, WakeSignal))
+        if (BatchWindow.ShouldWait(Consumers.Count, ReadyItemCount, WakeSignal))
             return null;
         (List<WaitingConsumer> batch, WaitingConsumer[] expired) = await BeginRoundAsync().InPlace();
         TimeSpan? timeUntilSkipsEnd = Filter.ExpireUnreadableItemSkips();

@@ -28,12 +28,12 @@ internal abstract class QueueDispatcher
         Context = context;
         KeyLayout = keyLayout;
         Options = options;
-        Filter = new QueueItemFilter(context.TimeProvider, suspectsCrashes: options.DelayAfterCrash is not null);
+        Filter = new QueueItemFilter(context.TimeProvider, options);
         BatchWindow = new ClaimBatchWindow(context.TimeProvider);
         WakeSignal = new WakeSignal(context.Store, context.TimeProvider);
         Consumers = new ConsumerWaitList(context.Store, WakeSignal.Set);
         _presence = new ConsumerPresence(context, keyLayout, isHandler, Filter, WakeSignal.Set);
-        View = new QueueHeadView(context, keyLayout, WakeSignal, _presence.OnConsumerChanged);
+        View = new QueueHeadView(context, keyLayout, WakeSignal, _presence.OnConsumerChanged, options.KeptItemsMax);
         Resolver = new UnfinishedAttemptResolver(context, keyLayout, OnItemReturned, (id, attempt) => options.Observer?.OnUncounting(id, attempt));
         _claimer = new QueueItemClaimer(context, keyLayout, View, Resolver, options);
         _selector = new ClaimCandidateSelector(context, View, _claimer, _presence.WaiterKey, Filter);
@@ -61,6 +61,9 @@ internal abstract class QueueDispatcher
     public ClaimBatchWindow BatchWindow { get; }
 
     public bool ExceedsLimitsIfMerged => _claimer.ExceedsLimitsIfMerged;
+
+    /// <summary>How many ready items this process has in memory.</summary>
+    public int ReadyItemCount => View.ItemIndex.ReadyItems.Count;
 
     protected QueueHeadView View { get; }
 

@@ -43,6 +43,13 @@ internal sealed class QueueHandlerSlot(QueueConsumer consumer, TakeOptions optio
         return completionTask;
     }
 
+    /// <inheritdoc cref="QueueItem.TryReturnAsync"/>
+    public Task<bool> TryReturnAsync(QueueItem item, QueueItemReturn outcome, Transaction writes)
+    {
+        consumer.Dispatcher.BatchWindow.RecordRun(TimeSpan.Zero, offersCompletion: false);
+        return item.TryReturnAsync(outcome, writes, CancellationToken.None).AsTaskInPlace();
+    }
+
     private async Task<bool> MergeOrSendAloneAsync(QueueItem item, Transaction transaction)
     {
         long startedAt = consumer.Context.TimeProvider.GetTimestamp();

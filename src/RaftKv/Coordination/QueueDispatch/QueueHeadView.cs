@@ -10,8 +10,8 @@ namespace RaftKv.Coordination;
 /// or has a claim. The watch then reports the deletion of that claim. The keys sort by ID, but the items are delivered by commit. So an item is
 /// offered only when no earlier commit can be among the unread keys, or among the changes that the watch has yet to report.
 /// </remarks>
-internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayout, WakeSignal wakeSignal, Action<WatchEvent> onConsumerChanged)
-    : IDisposable
+internal sealed class QueueHeadView(
+    QueueContext context, QueueKeyLayout keyLayout, WakeSignal wakeSignal, Action<WatchEvent> onConsumerChanged, int keptItemsMax) : IDisposable
 {
     private const int PageSizeMin = 16;
     private const int PageSizeMax = 512;
@@ -44,7 +44,7 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
         ClaimDeleted = 8,
     }
 
-    public QueueItemIndex ItemIndex { get; private set; } = new();
+    public QueueItemIndex ItemIndex { get; private set; } = new(keptItemsMax);
 
     public GroupBacklogReader Backlogs { get; } = new(context.Store, keyLayout);
 
@@ -63,7 +63,8 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
     public void Reset()
     {
         _watch?.Dispose();
-        (_watch, ItemIndex, SyncedRevision, _firstUnreadId, _pageSize) = (null, new(), 0, QueueKeyLayout.KeyFolder.IdRangeStart, PageSizeMin);
+        (_watch, SyncedRevision, _firstUnreadId, _pageSize) = (null, 0, QueueKeyLayout.KeyFolder.IdRangeStart, PageSizeMin);
+        ItemIndex = new(keptItemsMax);
         Backlogs.Clear();
         (ReadClaimCount, _isAmongClaimedItems) = (0, false);
     }
@@ -119,31 +120,39 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
     /// <summary>Returns the first ready items that a filter accepts, with their attempts.</summary>
     public async ValueTask<List<ReadyQueueItem>> FindReadyItemsAsync(int count, int batchSizeMax, Func<ReadyQueueItem, bool> itemFilter)
     {
-        while (true)
+        // If the dropped items are the next ones even in a new copy, the filter rejects all others. Any kept item may then go first.
+        for (bool isNewCopy = false; ;)
         {
             List<ReadyQueueItem> readyItems = [];
             long unreadRevision = QueueItemIdCodec.RevisionOf(_firstUnreadId);
+            long evictedRevision = isNewCopy ? long.MaxValue : ItemIndex.FirstEvictedRevision;
             long awaitedRevision = 0;
             foreach (ReadyQueueItem item in ItemIndex.ReadyItems)
             {
-                if (readyItems.Count == count || item.Rank.Revision >= unreadRevision)
+                if (readyItems.Count == count || item.Rank.Revision >= Math.Min(unreadRevision, evictedRevision))
                     break;
                 if (item.CommitRevision > SyncedRevision)
                 {
                     awaitedRevision = item.CommitRevision;
                     break;
                 }
-                if (itemFilter(item))
+                if (itemFilter(item) && !ItemIndex.RequeuedLetters.IsWaiting(item.Id))
                     readyItems.Add(item);
             }
             if (readyItems.Exists(static item => item.Attempts is null))
                 await ReadAttemptRecordsAsync([.. ItemIndex.ReadyItems.Where(static item => item.Attempts is null).Take(batchSizeMax)]).InPlace();
             else if (readyItems.Count == 0 && awaitedRevision != 0)
                 await CatchUpAsync(awaitedRevision).InPlace();
-            else if (readyItems.Count < count && awaitedRevision == 0 && _firstUnreadId != QueueKeyLayout.KeyFolder.IdRangeEnd)
+            else if (readyItems.Count < count && awaitedRevision == 0 && _firstUnreadId != QueueKeyLayout.KeyFolder.IdRangeEnd
+                && unreadRevision < evictedRevision)
                 await ReadPageAsync().InPlace();
-            else
+            else if (readyItems.Count > 0 || evictedRevision == long.MaxValue)
                 return readyItems;
+            else
+            {
+                Reset();
+                isNewCopy = true;
+            }
         }
     }
 
@@ -195,9 +204,17 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
 
     private void RecordClaim(string id, KeyValue claim)
     {
-        ItemIndex.Remove(id);
-        if (DelayedItem.FromClaim(id, claim) is { } delayedItem)
+        // Only the claim of a dead letter has no lease.
+        if (claim.Lease == 0)
+            ItemIndex.Forget(id, SyncedRevision);
+        else if (DelayedItem.FromClaim(id, claim) is not { } delayedItem)
+            ItemIndex.Remove(id);
+        else
+        {
             ItemIndex.AddOrReplace(delayedItem);
+            if (delayedItem.DetachedSequenceNumber is { } sequenceNumber)
+                ItemIndex.RequeuedLetters.Add(id, sequenceNumber);
+        }
     }
 
     // The changes of one revision are judged together. A deleted claim, for example, makes an item ready unless the item was deleted too.
@@ -207,13 +224,16 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
         {
             if ((changeFlags & ItemChangeFlags.ClaimPut) != 0)
                 continue;
-            ItemIndex.Remove(id);
+            if ((changeFlags & ItemChangeFlags.ItemDeleted) != 0)
+                ItemIndex.Forget(id, SyncedRevision);
+            else
+                ItemIndex.Remove(id);
             if (string.CompareOrdinal(id, _firstUnreadId) >= 0 || changeFlags == (ItemChangeFlags.ItemDeleted | ItemChangeFlags.ClaimDeleted))
                 continue;
             ReadyQueueItem item = changeFlags == ItemChangeFlags.ItemPut && created is not null
                 ? DescribeCreated(id, created)
-                : new(id, Attempts: null);
-            // A ticket that was passed on replaces another. It may be at the very front, so dropping it would mean reading the queue again.
+                : new(id, Attempts: null, ReturnRevision: SyncedRevision);
+            // A ticket that was passed on can have the first of all IDs, so leaving it unread would mean reading the whole queue again.
             if (created is null || item.Ticket?.Position.Revision < SyncedRevision || ItemIndex.ReadyItems.Count < ReadyItemsMax)
                 ItemIndex.AddOrReplace(item);
             else
@@ -226,7 +246,7 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
     private ReadyQueueItem DescribeCreated(string id, KeyValue pair) =>
         !QueueItemIdCodec.HasGroup(id) && !_areCreationsReordered ? ReadyQueueItem.NeverDelivered(id, pair.CreateRevision)
         : QueueItemIdCodec.HasGroup(id) && GroupTicket.Decode(pair) is { } ticket
-            ? new(id, default(DeliveryAttemptRecord), 0, ticket.Position, ticket)
+            ? new(id, default(DeliveryAttemptRecord), 0, ReadyQueueItem.PositionOf(ticket), ticket)
         : new(id, Attempts: null);
 
     private async ValueTask ReadPageAsync()
@@ -263,10 +283,11 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
                 continue;
             }
             areAllClaimed = false;
-            if (item is not null && readsRecords && !QueueItemIdCodec.HasGroup(id) && !idsWithRecords.Contains(id))
-                ItemIndex.AddOrReplace(ReadyQueueItem.NeverDelivered(id, item.CreateRevision));
-            else
-                ItemIndex.AddOrReplace(new ReadyQueueItem(id, Attempts: null));
+            // A ticket is read only when its turn is near.
+            ItemIndex.AddOrReplace(
+                item is null || !readsRecords || idsWithRecords.Contains(id) ? new ReadyQueueItem(id, Attempts: null)
+                : QueueItemIdCodec.HasGroup(id) ? new ReadyQueueItem(id, Attempts: null, Position: new(item.CreateRevision, 0))
+                : ReadyQueueItem.NeverDelivered(id, item.CreateRevision));
         }
         _isAmongClaimedItems = areAllClaimed && _pageSize == PageSizeMax && endId != QueueKeyLayout.KeyFolder.IdRangeEnd;
         (_firstUnreadId, _pageSize) = (endId, Math.Min(2 * _pageSize, PageSizeMax));
@@ -274,6 +295,9 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
             (SyncedRevision, IsQueuePaused, _watch) = (
                 readResult.Revision, pages[^1].Count > 0,
                 new BufferedQueueWatcher(context.Store, keyLayout.WatchedRange, readResult.Revision, wakeSignal.Set));
+        // The search for the next turn among very many groups is long. The watch would end if its changes piled up meanwhile.
+        else if (ItemIndex.FirstEvictedRevision != long.MaxValue)
+            ApplyWatchedChanges();
     }
 
     // Also passes vacant tickets on, and deletes the keys of items that no longer exist. Earlier releases and manual deletions leave those behind.
@@ -293,7 +317,7 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
             GroupTicket? ticket = hasGroup && item is not null ? GroupTicket.Decode(item) : null;
             if (item is null)
             {
-                ItemIndex.Remove(id);
+                ItemIndex.Forget(id, SyncedRevision);
                 if (claims.Count + records.Count > 0)
                 {
                     cleanupOperations.Add(Operation.Nested(
@@ -306,7 +330,7 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
             else if (hasGroup && ticket is null)
                 vacantTickets.Add((id, item.ModRevision));
             else if (isGroupRunning)
-                ItemIndex.HoldBack(id);
+                HoldBack(id, ticket!);
             else
                 RecordUnclaimed(id, item, ticket, records);
         }
@@ -327,6 +351,16 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
         return hasGroup ? [.. reads, Operation.Range(keyLayout.Groups.RunningKeyOf(id))] : reads;
     }
 
+    private void HoldBack(string id, GroupTicket ticket)
+    {
+        if (ticket.IsDetached)
+            ItemIndex.RequeuedLetters.Add(id, ticket.Position.SequenceNumber);
+        if (ItemIndex.RequeuedLetters.IsWaiting(id))
+            ItemIndex.Remove(id);
+        else
+            ItemIndex.HoldBack(id);
+    }
+
     private void RecordUnclaimed(string id, KeyValue item, GroupTicket? ticket, RangeResult records)
     {
         if (FindRecord(QueueKeyLayout.DueDateKeySuffix) is not null && QueueItemIdCodec.DueTimeOf(id) is { } dueAt)
@@ -335,9 +369,18 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
             return;
         }
         KeyValue? attemptRecord = FindRecord("");
-        QueuePosition position = ticket?.Position ?? new(item.CreateRevision, QueuePosition.DecodeIndex(FindRecord(QueueKeyLayout.IndexKeySuffix)));
-        ItemIndex.AddOrReplace(
-            new ReadyQueueItem(id, DeliveryAttemptRecord.Decode(attemptRecord), attemptRecord?.ModRevision ?? 0, position, ticket));
+        QueuePosition position = ticket is not null
+            ? ReadyQueueItem.PositionOf(ticket)
+            : new(item.CreateRevision, QueuePosition.DecodeIndex(FindRecord(QueueKeyLayout.IndexKeySuffix)));
+        long turnRevision = ticket is { IsDetached: true } ? ItemIndex.RequeuedLetters.Add(id, ticket.Position.SequenceNumber) : 0;
+        if (ItemIndex.RequeuedLetters.IsWaiting(id))
+            ItemIndex.Remove(id);
+        else
+        {
+            ItemIndex.AddOrReplace(new ReadyQueueItem(
+                id, DeliveryAttemptRecord.Decode(attemptRecord), attemptRecord?.ModRevision ?? 0, position, ticket,
+                ItemIndex.FindReady(id)?.ReturnRevision ?? 0, turnRevision));
+        }
 
         KeyValue? FindRecord(string suffix) => records.Items.FirstOrDefault(pair => keyLayout.Attempts.IdOf(pair) == id + suffix);
     }

@@ -64,8 +64,10 @@ internal sealed class QueueItemClaimer(
         TimeSpan? delay = IsCrashSuspected(item) ? options.DelayAfterCrash!(isExhausted ? 1 : record.Count) : null;
         Operation[] writes = delay is null
             ? keyLayout.OperationsToDeadLetterItem(item.Id, record, context.Now)
-            : [keyLayout.OperationToStoreAttempts(item.Id, record), keyLayout.OperationToDelayItem(item.Id, context.Now, delay.Value)];
-        writes = [.. writes, .. keyLayout.Groups.OperationsAfterFailure(item, record, isDead: delay is null, continuesGroups)];
+            : [keyLayout.OperationToStoreAttempts(item.Id, record), keyLayout.OperationToDelayItem(item.Id, context.Now, delay.Value, item.Ticket)];
+        // A single crash says little about an item, so its group is not reported as blocked.
+        if (isExhausted || record.Count > 1)
+            writes = [.. writes, .. keyLayout.Groups.OperationsAfterFailure(item, record, isDead: delay is null, continuesGroups)];
         if (await context.Store.TryCommitAsync(new Transaction(ItemStillReadyConditions(item), writes, [])).InPlace() is { Succeeded: false })
             return;
         if (delay is null)

@@ -1,7 +1,7 @@
 namespace RaftKv.Coordination;
 
 /// <summary>The ready items that a dispatcher does not take now. It is thread-safe.</summary>
-internal sealed class QueueItemFilter(TimeProvider timeProvider, bool suspectsCrashes)
+internal sealed class QueueItemFilter(TimeProvider timeProvider, QueueConsumerOptions options)
 {
     // When a replica leaves, the unreadable items are tried again, because nobody may be left who can read them. The replica gets time to restart.
     private static readonly TimeSpan RestartGracePeriod = TimeSpan.FromSeconds(30);
@@ -17,7 +17,8 @@ internal sealed class QueueItemFilter(TimeProvider timeProvider, bool suspectsCr
     public bool HoldsCrashSuspect => _crashSuspectClaim is { ReleasedTask.IsCompleted: false };
 
     /// <summary>Whether an item may have crashed a process. Such items run one at a time, so that a second crash does not affect the rest.</summary>
-    public bool MayHaveCausedCrash(ReadyQueueItem item) => suspectsCrashes && item.Attempts?.Reason == DeliveryAttemptRecord.UnfinishedAttemptReason;
+    public bool MayHaveCausedCrash(ReadyQueueItem item) =>
+        item.Attempts is { Reason: DeliveryAttemptRecord.UnfinishedAttemptReason, Count: var count } && options.RunsAloneAfterCrash(count);
 
     public bool Accepts(ReadyQueueItem item)
     {

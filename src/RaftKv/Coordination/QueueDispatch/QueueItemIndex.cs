@@ -1,7 +1,8 @@
 namespace RaftKv.Coordination;
 
 /// <summary>The ready and the delayed items that one process knows, in the order in which it needs them. Not thread-safe.</summary>
-internal sealed class QueueItemIndex
+/// <param name="readyItemsMax">Beyond this many ready items, the last ones are dropped.</param>
+internal sealed class QueueItemIndex(int readyItemsMax)
 {
     private const int DelayedItemsMax = 32_768;
 
@@ -21,6 +22,11 @@ internal sealed class QueueItemIndex
     /// <summary>Whether a dropped delay is the next to end, so that the queue must be read again.</summary>
     public bool IsNextDelayedItemEvicted => _earliestEvictedCheckAt < (DelayedItems.Min?.DueCheckTime ?? DateTimeOffset.MaxValue);
 
+    /// <summary>The earliest rank of a ready item that was dropped. From this revision on, the order has gaps.</summary>
+    public long FirstEvictedRevision { get; private set; } = long.MaxValue;
+
+    public RequeuedLetterOrder RequeuedLetters { get; } = new();
+
     public ReadyQueueItem? FindReady(string id) => _readyItemsById.GetValueOrDefault(id);
 
     public void AddOrReplace(ReadyQueueItem item)
@@ -28,6 +34,11 @@ internal sealed class QueueItemIndex
         Remove(item.Id);
         _readyItemsById.Add(item.Id, item);
         ReadyItems.Add(item);
+        if (ReadyItems.Count > readyItemsMax && ReadyItems.Max is { IsRankKnown: true } lastItem)
+        {
+            FirstEvictedRevision = Math.Min(FirstEvictedRevision, lastItem.Rank.Revision);
+            Remove(lastItem.Id);
+        }
     }
 
     public void AddOrReplace(DelayedItem item)
@@ -40,6 +51,14 @@ internal sealed class QueueItemIndex
             _earliestEvictedCheckAt = latestItem.DueCheckTime < _earliestEvictedCheckAt ? latestItem.DueCheckTime : _earliestEvictedCheckAt;
             Remove(latestItem.Id);
         }
+    }
+
+    /// <summary>Removes an item that is gone or dead. If it was a requeued dead letter, the next one of its group becomes ready.</summary>
+    public void Forget(string id, long revision)
+    {
+        Remove(id);
+        if (RequeuedLetters.Remove(id, revision) is { } nextId)
+            AddOrReplace(new ReadyQueueItem(nextId, Attempts: null));
     }
 
     /// <summary>Sets an item aside until its group has stopped running.</summary>

@@ -8,8 +8,8 @@ namespace RaftKv.Coordination;
 /// <summary>Distributed work queues with at-least-once delivery. An item stays in its queue until a consumer completes it.</summary>
 /// <remarks>
 /// Items are delivered in commit order. An item is delivered again if its consumer crashes or releases it. If it fails a second time, it waits behind
-/// the other items. The items of a group are handled one at a time. Make the processing idempotent, or write its results with
-/// <see cref="QueueItem.CompleteAsync"/>.
+/// the other items. The items of a group are handled one at a time, and the groups take turns. Make the processing idempotent, or write its
+/// results with <see cref="QueueItem.CompleteAsync"/>.
 /// </remarks>
 public sealed class Queues
 {
@@ -20,6 +20,7 @@ public sealed class Queues
     private readonly QueueContext _context;
     private readonly PerSharingScope<QueueContext> _consumerContexts;
     private readonly OldestReadyItemFinder _oldestReadyFinder;
+    private readonly OldestGroupedItemFinder _oldestGroupedFinder;
     private readonly ClaimFinder _claimFinder;
     private readonly DueItemFinder _dueItemFinder = new();
     private readonly ConcurrentDictionary<(string Name, object SharingScope), QueueConsumer> _consumers = new();
@@ -30,7 +31,7 @@ public sealed class Queues
         QueueItemIdGenerator idGenerator = new(store);
         _consumerContexts = new(store, () => new QueueContext(store, timeProvider, leasePool, idGenerator, probes.Current));
         (_store, _context, _oldestReadyFinder) = (store, _consumerContexts.Current, new OldestReadyItemFinder(store));
-        _claimFinder = new ClaimFinder(store);
+        (_claimFinder, _oldestGroupedFinder) = (new ClaimFinder(store), new OldestGroupedItemFinder(store));
     }
 
     /// <summary>Adds an item to the end of a queue.</summary>
@@ -254,7 +255,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<QueueStatus> GetStatusAsync(string name, CancellationToken cancellationToken = default) =>
-        await CreateInspector(name).GetStatusAsync(_oldestReadyFinder, _dueItemFinder, cancellationToken).InPlace();
+        await CreateInspector(name).GetStatusAsync(_oldestReadyFinder, _dueItemFinder, _oldestGroupedFinder, cancellationToken).InPlace();
 
     /// <summary>Lists one page of the running, delayed or dead items, with their times and reasons.</summary>
     /// <param name="name">The queue's name.</param>
@@ -267,17 +268,41 @@ public sealed class Queues
         string name, QueueItemState state, string? after = null, int limit = 100, CancellationToken cancellationToken = default) =>
         CreateInspector(name).ListAsync(state, after, limit, cancellationToken).ToApplication();
 
+    /// <summary>Reads a group's state, its depth and its first item. A group that has no items is reported as empty.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="group">The group.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public ValueTask<QueueGroupStatus> GetGroupStatusAsync(string name, string group, CancellationToken cancellationToken = default) =>
+        CreateGroup(name, group).GetStatusAsync(cancellationToken).ToApplication();
+
+    /// <summary>Lists one page of a group's items in all states, in the order of their IDs.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="group">The group.</param>
+    /// <param name="after">The previous page's <see cref="QueueItemPage.Next"/>, or null for the first page.</param>
+    /// <param name="limit">The most items on the page, from 1 to 1,000. A page also ends when its values have reached 16 MiB.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public ValueTask<QueueItemPage> ListGroupItemsAsync(
+        string name, string group, string? after = null, int limit = 100, CancellationToken cancellationToken = default) =>
+        CreateGroup(name, group).ListAsync(after, limit, cancellationToken).ToApplication();
+
+    /// <summary>Deletes all items of a group, including its dead letters. A consumer that holds one loses it, and cannot complete it.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="group">The group.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The number of deleted items.</returns>
+    /// <remarks>The purge takes several commits. An item that is enqueued meanwhile is either deleted or delivered.</remarks>
+    /// <exception cref="RaftKvException">The call failed. Some items may have been deleted, and you can call it again.</exception>
+    public ValueTask<long> PurgeGroupAsync(string name, string group, CancellationToken cancellationToken = default) =>
+        CreateGroup(name, group).PurgeAsync(cancellationToken).ToApplication();
+
     /// <summary>Stops the deliveries of a queue on all replicas. Running attempts continue, and producers can still add items.</summary>
     /// <param name="name">The queue's name.</param>
     /// <param name="cancellationToken">Cancels the wait. The change may still be applied.</param>
-    /// <returns>Always true.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
-    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
-    public async ValueTask<bool> PauseAsync(string name, CancellationToken cancellationToken = default)
-    {
-        await CreateEditor(name).SetPausedAsync(true, cancellationToken).InPlace();
-        return true;
-    }
+    public ValueTask PauseAsync(string name, CancellationToken cancellationToken = default) =>
+        CreateEditor(name).SetPausedAsync(true, cancellationToken).ToApplication();
 
     /// <summary>Resumes the deliveries of a paused queue.</summary>
     /// <param name="name">The queue's name.</param>
@@ -356,6 +381,10 @@ public sealed class Queues
     internal ValueTask<QueueConsumerActivity> GetActivityAsync(string name, CancellationToken cancellationToken = default) =>
         CreateInspector(name).GetActivityAsync(cancellationToken);
 
+    /// <inheritdoc cref="QueueInspector.CountBacklogsAsync"/>
+    internal ValueTask<long[]> CountBacklogsAsync(string name, IEnumerable<string> ids, CancellationToken cancellationToken) =>
+        CreateInspector(name).CountBacklogsAsync(ids, cancellationToken);
+
     /// <summary>Creates a hosted handler's consumer, whose dispatcher the caller must run.</summary>
     internal QueueConsumer CreateConsumer(string name, QueueConsumerOptions options, TimeSpan timeToLive) =>
         new(new HostedQueueDispatcher(_consumerContexts.Current, new QueueKeyLayout(name), options, timeToLive));
@@ -365,6 +394,8 @@ public sealed class Queues
         _lastProducer is { } last && last.QueueName == name ? last : _lastProducer = new(_context, new QueueKeyLayout(name));
 
     private QueueInspector CreateInspector(string name) => new(_context, new QueueKeyLayout(name), _claimFinder);
+
+    private QueueGroup CreateGroup(string name, string group) => new(_context, new QueueKeyLayout(name), CreateInspector(name), group);
 
     private QueueEditor CreateEditor(string name) => new(_store, new QueueKeyLayout(name));
 

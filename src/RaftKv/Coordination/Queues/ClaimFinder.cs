@@ -9,7 +9,6 @@ namespace RaftKv.Coordination;
 internal sealed class ClaimFinder(IKeyValueStore store)
 {
     private const int PageSize = 1000;
-    private const int ReadsPerTransactionMax = 64;
 
     // For a queue with more than a page of other claims: a running claim is among these IDs, or was written after the revision.
     private readonly ConditionalWeakTable<object, LastScans> _lastScansBySharingScope = [];
@@ -78,12 +77,7 @@ internal sealed class ClaimFinder(IKeyValueStore store)
 
     private async ValueTask<List<KeyValue>> ReadClaimsAsync(QueueKeyLayout keyLayout, IEnumerable<string> ids, CancellationToken cancellationToken)
     {
-        List<KeyValue> pairs = [];
-        foreach (Operation[] reads in ids.Select(id => Operation.Range(keyLayout.Claims.SingleKeyRange(id))).Chunk(ReadsPerTransactionMax))
-        {
-            TransactionResult result = await store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
-            pairs.AddRange(result.Results.Cast<RangeResult>().SelectMany(static range => range.Items));
-        }
-        return pairs;
+        IEnumerable<Operation> reads = ids.Select(id => Operation.Range(keyLayout.Claims.SingleKeyRange(id)));
+        return [.. (await new OperationBatcher(store).ReadAsync(reads, cancellationToken).InPlace()).SelectMany(static range => range.Items)];
     }
 }

@@ -1,3 +1,5 @@
+using System.Globalization;
+
 namespace RaftKv.Coordination;
 
 /// <summary>An item that waits for its due time.</summary>
@@ -21,6 +23,9 @@ internal sealed record DelayedItem(string Id, DateTimeOffset DueAt, TimeSpan? De
     /// <inheritdoc cref="QueueItemClaimRecord.FromCommitMarker"/>
     public bool CountsFromCommit { get; init; }
 
+    /// <inheritdoc cref="QueueItemClaimRecord.DetachedMarkerPrefix"/>
+    public long? DetachedSequenceNumber { get; init; }
+
     /// <summary>Returns null unless the claim is a delay with a due time.</summary>
     public static DelayedItem? FromClaim(string id, KeyValue claim) =>
         !QueueConsumerKeyMatcher.IsRunningClaim(claim.Value.Span)
@@ -29,6 +34,9 @@ internal sealed record DelayedItem(string Id, DateTimeOffset DueAt, TimeSpan? De
                 claim.ModRevision, claim.Lease)
             {
                 CountsFromCommit = claimRecord.ReplicaOrDateMarker == QueueItemClaimRecord.FromCommitMarker,
+                DetachedSequenceNumber = QueueItemIdCodec.HasGroup(id)
+                    && claimRecord.ReplicaOrDateMarker?.Split(QueueItemClaimRecord.DetachedMarkerPrefix) is ["", var numberText]
+                    && long.TryParse(numberText, NumberStyles.None, CultureInfo.InvariantCulture, out long number) ? number : null,
             }
             : null;
 

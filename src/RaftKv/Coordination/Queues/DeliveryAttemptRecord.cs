@@ -6,7 +6,8 @@ namespace RaftKv.Coordination;
 /// <param name="Count">The number of attempts.</param>
 /// <param name="Reason">Why the last attempt failed, if that is known.</param>
 /// <param name="EndedWithoutReason">Whether the consumer has given the item back without a reason. That proves that it has not crashed.</param>
-internal readonly record struct DeliveryAttemptRecord(int Count, string? Reason, bool EndedWithoutReason = false)
+/// <param name="IsPostponed">Whether the handler has postponed the item, which is no failure.</param>
+internal readonly record struct DeliveryAttemptRecord(int Count, string? Reason, bool EndedWithoutReason = false, bool IsPostponed = false)
 {
     /// <summary>The reason that the next consumer stores for an attempt that nobody has ended.</summary>
     public const string UnfinishedAttemptReason = "The last attempt did not finish: its consumer crashed, was shut down or released the item.";
@@ -19,7 +20,7 @@ internal readonly record struct DeliveryAttemptRecord(int Count, string? Reason,
     private const int ReasonLengthMax = 500;
 
     /// <summary>Whether the record is still as the claim has written it. Once the claim is gone, its consumer may have crashed.</summary>
-    public bool IsUnfinished => this is { Count: > 0, Reason: null, EndedWithoutReason: false };
+    public bool IsUnfinished => this is { Count: > 0, Reason: null, EndedWithoutReason: false, IsPostponed: false };
 
     /// <summary>The reason, if the application has given it.</summary>
     public string? ApplicationReason => Reason is UnfinishedAttemptReason or ShutdownReason or CanceledForRetryReason ? null : Reason;
@@ -30,12 +31,14 @@ internal readonly record struct DeliveryAttemptRecord(int Count, string? Reason,
     /// <inheritdoc cref="Decode"/>
     public static DeliveryAttemptRecord Parse(string? text) =>
         text?.Split('\n', 2) is { } lines && int.TryParse(lines[0], NumberStyles.None, CultureInfo.InvariantCulture, out int count)
-            ? new DeliveryAttemptRecord(count, lines.ElementAtOrDefault(1), EndedWithoutReason: lines is [['0', _, ..]])
+            ? new DeliveryAttemptRecord(
+                count, lines.ElementAtOrDefault(1), EndedWithoutReason: lines is [['0', _, ..]],
+                IsPostponed: lines[0] is ['0', '0', _, ..])
             : default;
 
     public DeliveryAttemptRecord ForNextAttempt() => new(Count == int.MaxValue ? Count : Count + 1, Reason: null);
 
-    // The mark is a leading zero, because earlier releases ignore it.
-    public byte[] Encode() => KeyRange.ToUtf8((EndedWithoutReason ? "0" : "") + Count.ToString(CultureInfo.InvariantCulture)
+    // The marks are leading zeros, because earlier releases ignore them.
+    public byte[] Encode() => KeyRange.ToUtf8((IsPostponed ? "00" : EndedWithoutReason ? "0" : "") + Count.ToString(CultureInfo.InvariantCulture)
         + (Reason is null ? "" : "\n" + string.Concat(Reason.EnumerateRunes().Take(ReasonLengthMax))));
 }

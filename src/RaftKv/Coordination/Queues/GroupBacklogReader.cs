@@ -31,7 +31,7 @@ internal sealed class GroupBacklogReader(IKeyValueStore store, QueueKeyLayout ke
                 _cachedEntryCount -= cached.Length;
             }
         }
-        BacklogEntry[] entries = await ReadFrontAsync(id).InPlace();
+        BacklogEntry[] entries = await ReadFrontAsync(id, revision: 0).InPlace();
         lock (_lock)
         {
             if (entries.Length > 1 && _cachedEntryCount + entries.Length > CachedEntriesMax)
@@ -43,7 +43,7 @@ internal sealed class GroupBacklogReader(IKeyValueStore store, QueueKeyLayout ke
     }
 
     /// <summary>Like <see cref="FindSuccessorAsync"/>, for a vacant ticket. What was read before may be the reason why it is vacant.</summary>
-    public async Task<BacklogEntry?> ReadFirstAsync(string id) => (await ReadFrontAsync(id).InPlace()).FirstOrDefault();
+    public async Task<BacklogEntry?> ReadFirstAsync(string id, long revision = 0) => (await ReadFrontAsync(id, revision).InPlace()).FirstOrDefault();
 
     /// <summary>Forgets what was read, because a restore can bring deleted items back.</summary>
     public void Clear()
@@ -56,7 +56,7 @@ internal sealed class GroupBacklogReader(IKeyValueStore store, QueueKeyLayout ke
     }
 
     // The keys sort by ID. An unread item was committed no earlier than the revision in the last ID, so the commits before that are complete.
-    private async ValueTask<BacklogEntry[]> ReadFrontAsync(string id)
+    private async ValueTask<BacklogEntry[]> ReadFrontAsync(string id, long revision)
     {
         (QueueKeyLayout.KeyFolder backlog, string group) = (keyLayout.Groups.BacklogOf(id), QueueItemIdCodec.EscapedGroupOf(id));
         List<BacklogEntry> entries = [];
@@ -64,7 +64,7 @@ internal sealed class GroupBacklogReader(IKeyValueStore store, QueueKeyLayout ke
         KeyRange remainingRange = backlog.AllKeys;
         for (int pageSize = PageSizeMin; ; pageSize = Math.Min(4 * pageSize, PageSizeMax))
         {
-            RangeOptions options = new() { Limit = pageSize, Serializable = StoreEnvironment.IsEmbedded(store) };
+            RangeOptions options = new() { Limit = pageSize, Revision = revision, Serializable = StoreEnvironment.IsEmbedded(store) };
             RangeResult page = await store.RangeAsync(remainingRange, options).InPlace();
             // A later page can have a commit that follows one which the earlier pages have missed.
             firstRevision ??= page.Revision;

@@ -40,13 +40,21 @@ internal sealed class GroupKeyLayout(string queueName, KeyFolder items)
     public string? FindRunningGroup(ReadOnlySpan<byte> key) =>
         key.StartsWith(_running.Prefix) ? Encoding.Latin1.GetString(key[_running.Prefix.Length..]) : null;
 
+    /// <summary>The key that exists while an item's group has a ticket. Its value is the ticket's ID without the group.</summary>
+    /// <remarks>Release 0.11 does not update the value. Nor does a detachment, after which the group's ticket has the neighboring ID.</remarks>
+    public KeyRange OpenMarkOf(string id) => KeyRange.Single(_openPrefix + QueueItemIdCodec.EscapedGroupOf(id));
+
+    /// <summary>A key for each detached ticket of an item's group. The keys end with IDs without the group.</summary>
+    public KeyFolder DetachedMarksOf(string id) => new($"{_openPrefix}{QueueItemIdCodec.EscapedGroupOf(id)}/");
+
     /// <summary>Adds an item. If its group is empty and the item may open it, the item gets the ticket.</summary>
-    public Operation OperationToAdd(string id, Operation valuePut, int index, bool opensGroup)
+    public Operation OperationToAdd(string id, Operation valuePut, int index, bool opensGroup, string[] siblingIds)
     {
-        Operation backlogPut = Operation.Put(BacklogOf(id).Key(QueueItemIdCodec.WithoutGroup(id)), QueuePosition.EncodeIndex(index));
+        Operation backlogPut = Operation.Put(BacklogKeyOf(id).Start, QueuePosition.EncodeIndex(index));
         Operation placement = opensGroup ? OperationToOpen(id, GroupTicket.Encode(new QueuePosition(0, index)), [backlogPut]) : backlogPut;
-        // A caller may repeat a commit whose outcome is unknown. The item must not get a second place then.
-        return Nested(Compare.Version(Values.SingleKeyRange(id)).Equal(0), [valuePut, placement], []);
+        // A caller may repeat a commit whose outcome is unknown. No item may get a second place then, or return behind a later one.
+        Compare[] conditions = [.. siblingIds.Union([id]).Select(storedId => Compare.Version(Values.SingleKeyRange(storedId)).Equal(0))];
+        return Operation.Nested(new Transaction(conditions, [valuePut, placement], []));
     }
 
     /// <summary>Gives an empty group a vacant ticket, for items that the same transaction adds to its backlog.</summary>
@@ -58,16 +66,17 @@ internal sealed class GroupKeyLayout(string queueName, KeyFolder items)
     public Operation OperationToPassTicket(string id, BacklogEntry? successor)
     {
         if (successor is null)
-        {
-            return Nested(
-                Compare.Version(BacklogOf(id).AllKeys).Equal(0), [items.CreateDeleteOperation(id), Operation.Delete(OpenMarkOf(id))], [Vacate(id)]);
-        }
-        KeyRange entry = BacklogOf(id).SingleKeyRange(QueueItemIdCodec.WithoutGroup(successor.Id));
-        Operation ticketPut = Operation.Put(items.Key(successor.Id), GroupTicket.Encode(successor.Position));
+            return Nested(Compare.Version(BacklogOf(id).AllKeys).Equal(0), OperationsToClose(id), [Vacate(id)]);
+        KeyRange entry = BacklogKeyOf(successor.Id);
+        Operation[] writes = [Operation.Delete(entry), .. OperationsToPutTicket(successor.Id, GroupTicket.Encode(successor.Position))];
+        // A repeated commit can bring an item back while its old ticket is still vacant.
         return Nested(
-            Compare.CreateRevision(entry).Equal(successor.Position.Revision), [items.CreateDeleteOperation(id), Operation.Delete(entry), ticketPut],
-            [Vacate(id)]);
+            Compare.CreateRevision(entry).Equal(successor.Position.Revision),
+            successor.Id == id ? writes : [items.CreateDeleteOperation(id), .. writes], [Vacate(id)]);
     }
+
+    /// <summary>Deletes the ticket of a group whose backlog is empty.</summary>
+    public Operation[] OperationsToClose(string id) => [items.CreateDeleteOperation(id), Operation.Delete(OpenMarkOf(id))];
 
     /// <summary>Removes a running item, and lets its group continue.</summary>
     /// <param name="id">The item's ID.</param>
@@ -80,18 +89,32 @@ internal sealed class GroupKeyLayout(string queueName, KeyFolder items)
         if (ticket.IsDetached)
             return [.. deletions, .. OperationsToDeleteDetachedTicket(id)];
         // Conditions do not see that the same transaction enqueues to the group, or cancels the successor. A consumer then passes the ticket later.
-        bool changesBacklog = PutsKey(otherWrites, successor is null ? OpenMarkOf(id).Start : items.Key(successor.Id), depth: 0);
+        bool changesBacklog = otherWrites.Count > 0 && (PutsKey(otherWrites, OpenMarkOf(id).Start, depth: 0)
+            || (successor is not null && PutsKey(otherWrites, items.Key(successor.Id), depth: 0)));
         return [.. deletions, changesBacklog ? Vacate(id) : OperationToPassTicket(id, successor)];
     }
 
     /// <summary>Removes an item in any state, without a read.</summary>
     public Operation[] OperationsToCancel(string id) =>
     [
-        .. OperationsToDeleteValue(id), BacklogOf(id).CreateDeleteOperation(QueueItemIdCodec.WithoutGroup(id)),
+        .. OperationsToDeleteValue(id), Operation.Delete(BacklogKeyOf(id)),
         Nested(
             Compare.Version(DetachedMarkOf(id)).NotEqual(0), OperationsToDeleteDetachedTicket(id),
             [Nested(Compare.Version(items.SingleKeyRange(id)).NotEqual(0), [Vacate(id)], [])]),
     ];
+
+    /// <summary>Removes an item if it is in the backlog. It has no put, so a full store accepts it.</summary>
+    public Operation OperationToRemoveFromBacklog(string id) => Nested(
+        Compare.Version(BacklogKeyOf(id)).NotEqual(0),
+        [Operation.Delete(BacklogKeyOf(id)), Values.CreateDeleteOperation(id), Traces.CreateDeleteOperation(id)], []);
+
+    /// <summary>Removes an item and its records if its ticket is detached. It has no put either.</summary>
+    public Operation OperationToRemoveDetached(string id, Operation[] recordDeletions) => Nested(
+        Compare.Version(DetachedMarkOf(id)).NotEqual(0),
+        [.. OperationsToDeleteValue(id), .. OperationsToDeleteDetachedTicket(id), .. recordDeletions], []);
+
+    public Operation[] OperationsToDeleteValue(string id) =>
+        [Values.CreateDeleteOperation(id), Traces.CreateDeleteOperation(id), Blockers.CreateDeleteOperation(id)];
 
     /// <summary>What a failed attempt writes for the item's group. That is nothing if the item has no group, or has left its order.</summary>
     /// <param name="item">The item.</param>
@@ -120,18 +143,17 @@ internal sealed class GroupKeyLayout(string queueName, KeyFolder items)
             _ => false,
         });
 
-    private KeyRange OpenMarkOf(string id) => KeyRange.Single(_openPrefix + QueueItemIdCodec.EscapedGroupOf(id));
+    private KeyRange BacklogKeyOf(string id) => BacklogOf(id).SingleKeyRange(QueueItemIdCodec.WithoutGroup(id));
 
-    private KeyRange DetachedMarkOf(string id) =>
-        KeyRange.Single($"{_openPrefix}{QueueItemIdCodec.EscapedGroupOf(id)}/{QueueItemIdCodec.WithoutGroup(id)}");
+    private KeyRange DetachedMarkOf(string id) => DetachedMarksOf(id).SingleKeyRange(QueueItemIdCodec.WithoutGroup(id));
 
-    private Operation Vacate(string id) => Operation.Put(items.Key(id), default);
+    private PutOperation Vacate(string id) => new(items.Key(id), default, PutOptions.Default) { IsPartOfDeletion = true };
 
-    private Operation OperationToOpen(string id, byte[] ticket, Operation[] writesIfOpen) => Nested(
-        Compare.Version(OpenMarkOf(id)).Equal(0), [Operation.Put(OpenMarkOf(id).Start, default), Operation.Put(items.Key(id), ticket)], writesIfOpen);
+    private Operation OperationToOpen(string id, byte[] ticket, Operation[] writesIfOpen) =>
+        Nested(Compare.Version(OpenMarkOf(id)).Equal(0), OperationsToPutTicket(id, ticket), writesIfOpen);
 
-    private Operation[] OperationsToDeleteValue(string id) =>
-        [Values.CreateDeleteOperation(id), Traces.CreateDeleteOperation(id), Blockers.CreateDeleteOperation(id)];
+    private Operation[] OperationsToPutTicket(string id, byte[] ticket) =>
+        [Operation.Put(OpenMarkOf(id).Start, KeyRange.ToUtf8(QueueItemIdCodec.WithoutGroup(id))), Operation.Put(items.Key(id), ticket)];
 
     private Operation[] OperationsToDeleteDetachedTicket(string id) => [items.CreateDeleteOperation(id), Operation.Delete(DetachedMarkOf(id))];
 }

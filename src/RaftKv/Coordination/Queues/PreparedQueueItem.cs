@@ -7,11 +7,11 @@ namespace RaftKv.Coordination;
 internal sealed class PreparedQueueItem(QueueKeyLayout keyLayout, string id, ReadOnlyMemory<byte> value, Operation? tracePut)
     : PreparedEnqueue(keyLayout.QueueName, id, QueueItemIdCodec.GroupOf(id))
 {
-    protected override Operation BuildWrites(int index, bool opensGroup)
+    protected override Operation BuildWrites(int index, bool opensGroup, string[] siblingIds)
     {
         PutOperation valuePut = new(keyLayout.ValuesOf(Id).Key(Id), value, PutOptions.Default) { OptionalPut = tracePut };
         if (Group is not null)
-            return keyLayout.Groups.OperationToAdd(Id, valuePut, index, opensGroup);
+            return keyLayout.Groups.OperationToAdd(Id, valuePut, index, opensGroup, siblingIds);
         if (index == 0)
             return valuePut;
         Operation indexPut = Operation.Put(keyLayout.Attempts.Key(Id + QueueKeyLayout.IndexKeySuffix), QueuePosition.EncodeIndex(index));

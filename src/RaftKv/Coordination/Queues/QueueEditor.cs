@@ -18,8 +18,7 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keyLayout
     }
 
     public ValueTask<bool> CancelItemAsync(string id, CancellationToken cancellationToken) =>
-        CommitIfItemExistsAsync(
-            keyLayout.ValuesOf(id ?? throw new ArgumentNullException(nameof(id))), id, keyLayout.OperationsToRemoveItem, cancellationToken);
+        RemoveIfItemExistsAsync(keyLayout.ValuesOf(id ?? throw new ArgumentNullException(nameof(id))), id, cancellationToken);
 
     public async ValueTask<bool> CancelItemAsync(OptimisticTransaction transaction, string id)
     {
@@ -45,24 +44,32 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keyLayout
         ArgumentNullException.ThrowIfNull(id);
         return QueueItemIdCodec.IsValid(id)
             ? Operation.Nested(TransactionIfItemExists(keyLayout.ValuesOf(id), id).Then(keyLayout.OperationsToRemoveItem(id)))
-            : throw new ArgumentException($"'{id}' is not the ID of a queue item. Pass the ID that ScheduleAsync has returned.", nameof(id));
+            : throw new ArgumentException($"'{id}' is not the ID of a queue item. Pass the ID that the enqueue has returned.", nameof(id));
     }
 
     public ValueTask<bool> DeleteDeadLetterAsync(string id, CancellationToken cancellationToken) =>
-        CommitIfItemExistsAsync(keyLayout.DeadLetters, id, keyLayout.OperationsToRemoveItem, cancellationToken);
+        RemoveIfItemExistsAsync(keyLayout.DeadLetters, id, cancellationToken);
 
     public ValueTask<bool> RequeueDeadLetterAsync(string id, CancellationToken cancellationToken) =>
         CommitIfItemExistsAsync(keyLayout.DeadLetters, id, OperationsToRequeueDeadLetter, cancellationToken);
 
     public async ValueTask<long> RequeueAllDeadLettersAsync(CancellationToken cancellationToken)
     {
-        long requeuedCount = 0;
+        (long requeuedCount, OperationBatcher batcher) = (0, new(store));
+        List<(long SequenceNumber, string Id)> groupedLetters = [];
         for (DeadLetterPager pager = new(store, keyLayout, keysOnly: true); await pager.ReadNextAsync(cancellationToken).InPlace() is { } records;)
         {
-            requeuedCount += await ChangeEachAsync(
-                records.Select(keyLayout.DeadLetters.IdOf), id => RequeueDeadLetterAsync(id, cancellationToken)).InPlace();
+            ILookup<bool, string> idsByHasGroup = records.Select(keyLayout.DeadLetters.IdOf).ToLookup(QueueItemIdCodec.HasGroup);
+            requeuedCount += await ChangeEachAsync(idsByHasGroup[false], id => RequeueDeadLetterAsync(id, cancellationToken)).InPlace();
+            List<RangeResult> tickets = await batcher.ReadAsync(
+                idsByHasGroup[true].Select(id => Operation.Range(keyLayout.Items.SingleKeyRange(id))), cancellationToken).InPlace();
+            groupedLetters.AddRange(tickets.SelectMany(static ticket => ticket.Items)
+                .Select(pair => (GroupTicket.Decode(pair)?.Position.SequenceNumber ?? 0, keyLayout.Items.IdOf(pair))));
         }
-        return requeuedCount;
+        // A consumer must not see a letter before the earlier ones of its group.
+        IEnumerable<Operation> requeues = groupedLetters.OrderBy(static letter => letter.SequenceNumber).Select(
+            letter => Operation.Nested(TransactionIfItemExists(keyLayout.DeadLetters, letter.Id).Then(OperationsToRequeueDeadLetter(letter.Id))));
+        return requeuedCount + await batcher.CommitAsync(requeues, cancellationToken).InPlace();
     }
 
     /// <summary>Changes several items at a time, and returns for how many the change has returned true.</summary>
@@ -127,6 +134,28 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keyLayout
         if (exists)
             transaction.BufferPrepared(key, CreateCancelItemOperation(id));
         return exists;
+    }
+
+    private async ValueTask<bool> RemoveIfItemExistsAsync(QueueKeyLayout.KeyFolder folder, string id, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(id);
+        // Removing an item of a group can leave a vacant ticket, which is a put. The scope also reaches through a decorator that copies it.
+        using ReservedSpaceAccessScope? reserveScope = QueueItemIdCodec.HasGroup(id) ? new(ReservedSpaceAccessReason.FreesSpace) : null;
+        try
+        {
+            return await CommitIfItemExistsAsync(folder, id, keyLayout.OperationsToRemoveItem, cancellationToken).InPlace();
+        }
+        catch (RaftKvException refusal) when (refusal.Error == RaftKvError.NoSpace && reserveScope is not null)
+        {
+            // A client's reserve can be used up. Only the first item of a group really needs the put.
+            foreach (Operation removal in (Operation[])[keyLayout.Groups.OperationToRemoveFromBacklog(id), keyLayout.OperationToRemoveDetached(id)])
+            {
+                if (await store.TryCommitAsync(TransactionIfItemExists(folder, id).Then(removal), cancellationToken).InPlace()
+                    is null or { Results: [TransactionResult { Succeeded: true }] })
+                    return true;
+            }
+            throw;
+        }
     }
 
     private async ValueTask<bool> CommitIfItemExistsAsync(

@@ -20,7 +20,8 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
     private IKeyValueStore Store => context.Store;
 
     public async ValueTask<QueueStatus> GetStatusAsync(
-        OldestReadyItemFinder oldestReadyFinder, DueItemFinder dueItemFinder, CancellationToken cancellationToken)
+        OldestReadyItemFinder oldestReadyFinder, DueItemFinder dueItemFinder, OldestGroupedItemFinder oldestGroupedFinder,
+        CancellationToken cancellationToken)
     {
         QueueKeyLayout.KeyFolder[] folders = [keyLayout.Items, keyLayout.Claims, keyLayout.DeadLetters];
         Operation[] reads =
@@ -30,22 +31,26 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
             Operation.Range(keyLayout.Groups.AllBacklogs, CountOnlyOptions), Operation.Range(keyLayout.Groups.Blockers.AllKeys, BlockerPageOptions),
             Operation.Range(keyLayout.ConsumersRange, CountOnlyOptions), Operation.Range(keyLayout.PausedKey),
         ];
-        TransactionResult result = await Store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
-        long[] counts = [.. folders.Zip(result.Results, CountQueueOwnedKeys)];
-        RangeResult[] groupResults = [.. result.Results.Skip(folders.Length).Cast<RangeResult>()];
+        // Three nested transactions of three reads count as six operations, so a store with a low limit accepts them.
+        TransactionResult result = await Store.TransactAsync(
+            Transaction.Always([.. reads.Chunk(3).Select(static part => Operation.Nested(Transaction.Always(part)))]), cancellationToken).InPlace();
+        RangeResult[] results = [.. result.Results.SelectMany(static part => ((TransactionResult)part).Results).Cast<RangeResult>()];
+        long[] counts = [.. folders.Zip(results, CountQueueOwnedKeys)];
+        RangeResult[] groupResults = results[folders.Length..];
         (long groupedCount, long ticketCount, RangeResult blockers) = (groupResults[0].Count, groupResults[1].Count, groupResults[3]);
         (long depth, long ready, long deadLetterCount) =
             (Math.Max(0, counts[0] - ticketCount + groupedCount - counts[2]), Math.Max(0, counts[0] - counts[1]), counts[2]);
-        (long dueCount, string? firstDueId) = counts[1] > deadLetterCount && result.Results[^2] is RangeResult { Count: 0 }
+        (long dueCount, string? firstDueId) = counts[1] > deadLetterCount && results[^2].Count == 0
             ? await dueItemFinder.FindAsync(context, keyLayout, cancellationToken).InPlace()
             : default;
         string? oldestReadyId = new[] { await oldestReadyFinder.FindAsync(keyLayout, cancellationToken).InPlace(), firstDueId }
             .Min(StringComparer.Ordinal);
-        TimeSpan? oldestReadyAge = oldestReadyId is null ? TimeSpan.Zero : context.Now - QueueItemIdCodec.DueTimeOf(oldestReadyId);
-        return new QueueStatus(
-            depth, Math.Min(depth, ready + dueCount), deadLetterCount, oldestReadyAge < TimeSpan.Zero ? TimeSpan.Zero : oldestReadyAge)
+        string? oldestGroupedId = groupedCount > 0 ? await oldestGroupedFinder.FindAsync(keyLayout, cancellationToken).InPlace() : null;
+        (TimeSpan? readyAge, TimeSpan? groupedAge) = (AgeOf(oldestReadyId), AgeOf(oldestGroupedId));
+        return new QueueStatus(depth, Math.Min(depth, ready + dueCount), deadLetterCount, readyAge)
         {
-            IsPaused = ((RangeResult)result.Results[^1]).Count > 0,
+            OldestWaitingAge = groupedAge > readyAge ? groupedAge : readyAge,
+            IsPaused = results[^1].Count > 0,
             Revision = result.Revision,
             WaitingInGroups = groupResults[2].Count,
             BlockedGroupCount = blockers.Count,
@@ -75,27 +80,67 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
                     && DeliveryAttemptRecord.Decode(pair).Count >= FailingItemAttemptThreshold));
     }
 
+    /// <summary>Returns how many items wait behind each of the given first items.</summary>
+    public async ValueTask<long[]> CountBacklogsAsync(IEnumerable<string> ids, CancellationToken cancellationToken)
+    {
+        IEnumerable<Operation> reads = ids.Select(id => Operation.Range(keyLayout.Groups.BacklogOf(id).AllKeys, CountOnlyOptions));
+        return [.. (await new OperationBatcher(Store).ReadAsync(reads, cancellationToken).InPlace()).Select(static result => result.Count)];
+    }
+
     public async ValueTask<QueueItemPage> ListAsync(QueueItemState state, string? after, int limit, CancellationToken cancellationToken)
+    {
+        ValidatePage(after, limit);
+        if (state is not (QueueItemState.Running or QueueItemState.Delayed or QueueItemState.Dead))
+            throw new ArgumentOutOfRangeException(nameof(state), state, "Pass Running, Delayed or Dead. For a group, call ListGroupItemsAsync.");
+        List<(string Id, QueueItemClaimRecord Claim)> claims =
+            await claimFinder.FindAsync(keyLayout, state, after, limit + 1, cancellationToken).InPlace();
+        return await ReadPageAsync(
+            [.. claims.Select(static entry => entry.Id)], limit,
+            id => ReadItemInfoAsync(id, claims.Find(entry => entry.Id == id).Claim, cancellationToken)).InPlace();
+    }
+
+    /// <summary>Reads an item at a revision, or returns null if it does not exist. Without a claim, the item has the given state.</summary>
+    public async Task<QueueItemInfo?> ReadItemAsync(string id, QueueItemState unclaimedState, long revision, CancellationToken cancellationToken)
+    {
+        QueueKeyLayout.KeyFolder[] folders = [keyLayout.ValuesOf(id), keyLayout.Claims, keyLayout.DeadLetters, keyLayout.Attempts];
+        Transaction reads = Transaction.Always(
+            [.. folders.Select(folder => Operation.Range(folder.SingleKeyRange(id), new RangeOptions { Revision = revision }))]);
+        KeyValue?[] pairs = [.. (await Store.TransactAsync(reads, cancellationToken).InPlace()).Results
+            .Select(static result => ((RangeResult)result).Items.SingleOrDefault())];
+        QueueItemClaimRecord claim = pairs[1] is { } claimPair ? QueueItemClaimRecord.Decode(claimPair) : new(unclaimedState, StateEnteredAt: null);
+        return pairs[0] is { } item ? new(id, item.Value, claim, DeliveryAttemptRecord.Decode(pairs[2] ?? pairs[3]), context.Now) : null;
+    }
+
+    public static void ValidatePage(string? after, int limit)
     {
         if (limit is < 1 or > PageSizeMax)
             throw new InvalidRequestException(RequestError.LimitOutOfRange, $"The limit is {limit}, but must be between 1 and 1,000.");
         if (after is not null && !QueueItemIdCodec.IsValid(after))
             throw new ArgumentException($"'{after}' is not the ID of a queue item. Pass the previous page's Next, or null.", nameof(after));
-        List<(string Id, QueueItemClaimRecord Claim)> matchingClaims =
-            await claimFinder.FindAsync(keyLayout, state, after, limit + 1, cancellationToken).InPlace();
+    }
+
+    /// <summary>Reads the first items of a list. The list must be longer than the limit if more items follow.</summary>
+    public static async ValueTask<QueueItemPage> ReadPageAsync(string[] ids, int limit, Func<string, Task<QueueItemInfo?>> readItem)
+    {
         List<QueueItemInfo?> items = [];
-        foreach ((string Id, QueueItemClaimRecord Claim)[] group in matchingClaims.Take(limit).Chunk(ParallelReadsMax))
+        foreach (string[] batch in ids.Take(limit).Chunk(ParallelReadsMax))
         {
-            items.AddRange(await Task.WhenAll(group.Select(entry => ReadItemInfoAsync(entry.Id, entry.Claim, cancellationToken))).InPlace());
+            items.AddRange(await Task.WhenAll(batch.Select(readItem)).InPlace());
             if (items.Sum(static item => (long?)item?.Value.Length) >= PageValueBytesMax)
                 break;
         }
-        return new QueueItemPage([.. items.OfType<QueueItemInfo>()], matchingClaims.Count > items.Count ? matchingClaims[items.Count - 1].Id : null);
+        return new QueueItemPage([.. items.OfType<QueueItemInfo>()], ids.Length > items.Count ? ids[items.Count - 1] : null);
     }
 
     // Subtracts the application's own keys that are on the first page. The count is therefore exact if the whole folder fits on that page.
-    private static long CountQueueOwnedKeys(QueueKeyLayout.KeyFolder folder, OperationResult readResult) =>
-        ((RangeResult)readResult).Count - ((RangeResult)readResult).Items.Count(pair => !QueueItemIdCodec.IsValid(folder.IdOf(pair)));
+    private static long CountQueueOwnedKeys(QueueKeyLayout.KeyFolder folder, RangeResult page) =>
+        page.Count - page.Items.Count(pair => !QueueItemIdCodec.IsValid(folder.IdOf(pair)));
+
+    private TimeSpan? AgeOf(string? id)
+    {
+        TimeSpan? age = id is null ? TimeSpan.Zero : context.Now - QueueItemIdCodec.DueTimeOf(id);
+        return age < TimeSpan.Zero ? TimeSpan.Zero : age;
+    }
 
     // Returns null if the item was completed or deleted meanwhile.
     private async Task<QueueItemInfo?> ReadItemInfoAsync(string id, QueueItemClaimRecord claim, CancellationToken cancellationToken)

@@ -108,26 +108,41 @@ public sealed class QueueItem : Hold
     public async ValueTask AbandonAsync(TimeSpan delay = default, string? reason = null, CancellationToken cancellationToken = default)
     {
         QueueKeyLayout.ValidateDelay(delay);
-        DeliveryAttemptRecord record = new(Attempt, reason);
-        Operation[] writes = IsLastAttempt
+        await TryReturnAsync(new QueueItemReturn(delay, reason), Transaction.Always(), cancellationToken).InPlace();
+    }
+
+    /// <summary>Gives the item back or makes it a dead letter, together with the caller's writes.</summary>
+    /// <returns>False if one of the caller's conditions is false. Then nothing was written.</returns>
+    internal async ValueTask<bool> TryReturnAsync(QueueItemReturn outcome, Transaction transaction, CancellationToken cancellationToken)
+    {
+        (bool isDead, TimeSpan delay, ReadyQueueItem item) = (outcome.MakesDeadLetter(this), outcome.Delay ?? default, _claimedItem.Item);
+        DeliveryAttemptRecord record = new(
+            outcome.CountsAttempt ? Attempt : Attempt - 1, outcome.Reason, IsPostponed: outcome.IsPostponement && !isDead);
+        Operation[] writes = isDead
             ? _keyLayout.OperationsToDeadLetterItem(Id, record, _context.Now)
             :
             [
-                _keyLayout.OperationToStoreAttempts(Id, record with { EndedWithoutReason = reason is null }),
-                delay > TimeSpan.Zero ? _keyLayout.OperationToDelayItem(Id, _context.Now, delay) : _keyLayout.Claims.CreateDeleteOperation(Id),
+                _keyLayout.OperationToStoreAttempts(Id, record with { EndedWithoutReason = outcome.Reason is null }),
+                delay > TimeSpan.Zero
+                    ? _keyLayout.OperationToDelayItem(Id, _context.Now, delay, item.Ticket)
+                    : _keyLayout.Claims.CreateDeleteOperation(Id),
                 .. ExtraWritesOnRequeue,
             ];
-        if (QueueItemIdCodec.HasGroup(Id))
+        if (item.Ticket is not null)
         {
             writes =
             [
                 .. writes, Operation.Delete(_keyLayout.Groups.RunningKeyOf(Id)),
-                .. _keyLayout.Groups.OperationsAfterFailure(_claimedItem.Item, record, IsLastAttempt, _continuesGroupAfterDeadLetter),
+                .. record.IsPostponed
+                    ? [_keyLayout.Groups.Blockers.CreateDeleteOperation(Id)]
+                    : _keyLayout.Groups.OperationsAfterFailure(item, record, isDead, _continuesGroupAfterDeadLetter),
             ];
         }
-        await EndClaimAsync(WhileHeld([], writes), ReservedSpaceAccessReason.CleanupStep, cancellationToken).InPlace();
-        if (!IsLastAttempt && delay == TimeSpan.Zero)
+        Transaction change = WhileHeld(transaction.Compares, [.. writes, .. transaction.Success]);
+        bool isReturned = await EndClaimAsync(change, ReservedSpaceAccessReason.CleanupStep, cancellationToken).InPlace();
+        if (isReturned && !isDead && delay == TimeSpan.Zero)
             _resolver.OnReady(Id);
+        return isReturned;
     }
 
     /// <summary>Builds the transaction that removes the item, together with the caller's conditions and writes.</summary>
@@ -147,8 +162,8 @@ public sealed class QueueItem : Hold
     /// <summary>Sends the result of <see cref="BuildCompletion"/> alone.</summary>
     internal ValueTask<bool> CommitCompletionAsync(Transaction completion, CancellationToken cancellationToken)
     {
-        // The completion of an item in a group replaces its ticket, and also deletes the successor's key in the backlog.
-        bool freesSpace = completion.PutBytesMax < ((QueueItemIdCodec.HasGroup(Id) ? 3 : 1) * _keyLayout.Items.Key(Id).Length) + Value.Length;
+        // The completion of an item in a group replaces its ticket and its group's mark, and deletes the successor's key in the backlog.
+        bool freesSpace = completion.PutBytesMax < ((QueueItemIdCodec.HasGroup(Id) ? 4 : 1) * _keyLayout.Items.Key(Id).Length) + Value.Length;
         return EndClaimAsync(
             completion, freesSpace ? ReservedSpaceAccessReason.FreesSpace : ReservedSpaceAccessReason.CleanupStep, cancellationToken);
     }

@@ -17,6 +17,9 @@ internal readonly record struct QueueItemClaimRecord(
     /// <summary>Marks a duration that counts from the commit of the producer's transaction, so that the stored due time may be too early.</summary>
     public const string FromCommitMarker = "commit";
 
+    /// <summary>Marks the delay of a requeued dead letter, and is followed by its sequence number. Later letters of its group wait for it.</summary>
+    public const string DetachedMarkerPrefix = "detached-";
+
     private static readonly string[] StateNames = ["running", "delayed", "dead"];
 
     /// <summary>The revision at which a stored claim was written.</summary>

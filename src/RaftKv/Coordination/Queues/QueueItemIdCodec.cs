@@ -57,6 +57,9 @@ internal static partial class QueueItemIdCodec
 
     public static string WithGroup(string id, string escapedGroup) => $"{id}-{escapedGroup}";
 
+    /// <summary>Returns an ID that no item has, for the calls that need only its group.</summary>
+    public static string PlaceholderIn(string group) => WithGroup(Create(0, DateTimeOffset.UnixEpoch), EscapeGroup(group));
+
     public static string WithoutGroup(string id) => id[..LengthWithoutGroup];
 
     public static bool HasGroup(string id) => id.Length > LengthWithoutGroup;

@@ -2,7 +2,7 @@ using RaftKv.Storage;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Describes a queue item that is running, delayed or a dead letter.</summary>
+/// <summary>Describes a queue item.</summary>
 public sealed class QueueItemInfo
 {
     private readonly QueueItemClaimRecord _claim;
@@ -38,7 +38,7 @@ public sealed class QueueItemInfo
     /// <summary>The replica that runs the item. Null in the other states, or if the replica runs an earlier release.</summary>
     public string? Replica => State == QueueItemState.Running ? _claim.ReplicaOrDateMarker : null;
 
-    /// <summary>When the item entered its state. Null if an earlier release wrote the state.</summary>
+    /// <summary>When the item entered its state. Null if it is ready or waiting, or if an earlier release wrote the state.</summary>
     public DateTimeOffset? Since => _claim.StateEnteredAt;
 
     /// <summary>When a delayed item is due. Null in the other states, and for a retry that an earlier release has delayed.</summary>

@@ -1,6 +1,6 @@
 namespace RaftKv.Coordination;
 
-/// <summary>One page of the result of <see cref="Queues.ListItemsAsync"/>.</summary>
+/// <summary>One page of the result of <see cref="Queues.ListItemsAsync"/> or <see cref="Queues.ListGroupItemsAsync"/>.</summary>
 public sealed class QueueItemPage
 {
     internal QueueItemPage(IReadOnlyList<QueueItemInfo> items, string? next) => (Items, Next) = (items, next);

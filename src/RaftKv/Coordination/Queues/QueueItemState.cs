@@ -1,6 +1,6 @@
 namespace RaftKv.Coordination;
 
-/// <summary>The reason why a queue item is not ready.</summary>
+/// <summary>The state of a queue item.</summary>
 public enum QueueItemState
 {
     /// <summary>A consumer holds the item.</summary>
@@ -11,4 +11,10 @@ public enum QueueItemState
 
     /// <summary>The item is a dead letter.</summary>
     Dead = 2,
+
+    /// <summary>A consumer can take the item. Only the calls for a group report this state.</summary>
+    Ready = 3,
+
+    /// <summary>The item waits behind the first item of its group. Only the calls for a group report this state.</summary>
+    Waiting = 4,
 }

@@ -95,9 +95,12 @@ internal sealed class QueueKeyLayout
     }
 
     /// <summary>Hides an item from all consumers until the delay has passed. This replaces a consumer's claim.</summary>
-    public Operation OperationToDelayItem(string id, DateTimeOffset now, TimeSpan delay, bool isCommittedLater = false)
+    public Operation OperationToDelayItem(string id, DateTimeOffset now, TimeSpan delay, GroupTicket? ticket, bool isCommittedLater = false)
     {
-        QueueItemClaimRecord claim = new(QueueItemState.Delayed, now, now + delay, isCommittedLater ? QueueItemClaimRecord.FromCommitMarker : null);
+        string? marker = isCommittedLater ? QueueItemClaimRecord.FromCommitMarker
+            : ticket is { IsDetached: true } ? $"{QueueItemClaimRecord.DetachedMarkerPrefix}{ticket.Position.SequenceNumber}"
+            : null;
+        QueueItemClaimRecord claim = new(QueueItemState.Delayed, now, now + delay, marker);
         return Operation.Put(Claims.Key(id), claim.Encode(), new PutOptions { TimeToLive = delay });
     }
 
@@ -127,6 +130,9 @@ internal sealed class QueueKeyLayout
     /// <summary>Deletes every key of an item.</summary>
     public Operation[] OperationsToRemoveItem(string id) =>
         [.. QueueItemIdCodec.HasGroup(id) ? Groups.OperationsToCancel(id) : [Items.CreateDeleteOperation(id)], .. OperationsToRemoveRecords(id)];
+
+    /// <inheritdoc cref="GroupKeyLayout.OperationToRemoveDetached"/>
+    public Operation OperationToRemoveDetached(string id) => Groups.OperationToRemoveDetached(id, OperationsToRemoveRecords(id));
 
     public Operation[] OperationsToRemoveRecords(string id) =>
         [Claims.CreateDeleteOperation(id), DeleteAttemptRecordsOperation(id), DeadLetters.CreateDeleteOperation(id)];

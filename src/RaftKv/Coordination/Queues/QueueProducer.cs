@@ -90,7 +90,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
             id = QueueItemIdCodec.WithGroup(id, escapedGroup);
         Operation[] delayWrites = dueTime?.Date is not null
             ? DelayUntilDateOperations(id, now, delay)
-            : delay > TimeSpan.Zero ? [keyLayout.OperationToDelayItem(id, now, delay, isCommittedLater)] : [];
+            : delay > TimeSpan.Zero ? [keyLayout.OperationToDelayItem(id, now, delay, ticket: null, isCommittedLater)] : [];
         span?.SetTag(QueueTracing.MessageIdTag, id);
         Operation? tracePut = span is null ? null : Operation.Put(keyLayout.TraceContextKey(id), QueueTracing.EncodeTraceContext(span.Activity));
         return (id, [new PreparedQueueItem(keyLayout, id, value, tracePut).ToOperation(), .. delayWrites]);

@@ -19,6 +19,10 @@ public sealed class QueueStatus
     /// <value>Zero if no item is ready, and null if an earlier release enqueued the item. It compares the producer's clock with this one.</value>
     public TimeSpan? OldestAge { get; }
 
+    /// <summary>Like <see cref="OldestAge"/>, but it also covers every item of a group that is not a dead letter.</summary>
+    /// <remarks>So it grows while a group is slow or blocked, although no item is ready.</remarks>
+    public TimeSpan? OldestWaitingAge { get; internal init; }
+
     /// <summary>Whether <see cref="Queues.PauseAsync"/> has stopped the deliveries.</summary>
     public bool IsPaused { get; internal init; }
 
