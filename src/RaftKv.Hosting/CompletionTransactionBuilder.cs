@@ -87,7 +87,8 @@ internal sealed class CompletionTransactionBuilder
         {
             // The order of the operations is that of their queue items, so a function's items go where the function was added.
             IEnumerable<Operation> operations = computed.Success
-                .Select(operation => (Index: operation.Enqueue is { } mark ? itemPositions!.GetValueOrDefault(mark.Item) : int.MaxValue, Item: operation))
+                .Select(operation => (Index: operation.Enqueue is { } mark ? itemPositions!.GetValueOrDefault(mark.Item) : int.MaxValue,
+                    Item: operation))
                 .Concat(writes.Success.Index()).OrderBy(static entry => entry.Index).Select(static entry => entry.Item);
             if (await tryComplete(Transaction.When([.. writes.Compares, .. computed.Compares]).Then([.. operations])).ConfigureAwait(false))
                 return true;

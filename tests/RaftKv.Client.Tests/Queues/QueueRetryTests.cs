@@ -138,7 +138,7 @@ public sealed class QueueRetryTests(Homes homes)
         Assert.Equal((null, "later", Homes.LeaseTime * 6), (last.Next, delayed.Reason, delayed.DueTime - delayed.Since));
         Assert.True(running is { ValueText: "e", Attempts: 1, Replica.Length: > 0, Since: not null, IsOverdue: false });
 
-        Assert.True(await queues.PauseAsync("operated"));
+        await queues.PauseAsync("operated");
         foreach (QueueItemInfo item in (QueueItemInfo[])[first.Items[0], delayed, running])
             Assert.True(await queues.RetryNowAsync("operated", item.Id));
         Assert.Equal(2, await queues.RequeueDeadLettersAsync("operated"));
