@@ -63,6 +63,9 @@ public sealed class RaftNodeStatus
     /// <summary>Whether the state holds only a part of a backup.</summary>
     internal bool IsPartiallyRestored { get; init; }
 
+    /// <inheritdoc cref="Driver.NodeDriver.IsLeaderLinkCongested"/>
+    internal bool IsLeaderLinkCongested { get; init; }
+
     /// <summary>The term in which this member leads, or null. A leader that has stopped or has no usable state must not act as the leader.</summary>
     internal Term? TermIfLeader => StopReason is null && !IsRebuilding && !IsPartiallyRestored && Raft.Role == Role.Leader ? Raft.Term : null;
 

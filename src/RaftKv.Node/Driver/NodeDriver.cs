@@ -158,6 +158,9 @@ internal sealed class NodeDriver
     /// <summary>Whether a proposal has used more than half of its timeout, because of overload or because no leader accepts it.</summary>
     public bool IsBehind => _requests.Proposals.IsBacklogged(_state.CurrentTick);
 
+    /// <summary>Whether the leader's entries queue on their way to this member for more than a tenth of the request timeout.</summary>
+    public bool IsLeaderLinkCongested => _requests.HeartbeatCopies.RecentLagTicks > Math.Max(2, _context.Options.RequestTicks / 10);
+
     /// <summary>The number of this node's pending reads.</summary>
     public int PendingReads => _requests.IsInUse ? _requests.Reads.Count : 0;
 
@@ -171,7 +174,7 @@ internal sealed class NodeDriver
     public bool HasOutput => _core.HasReady;
 
     /// <summary>Whether the driver runs, and no request, stop, installation or rebuild is in progress.</summary>
-    public bool HasNoPendingWork => _requests.Count == 0 && (IsSteady || IsSettled);
+    public bool HasNoPendingWork => _requests.IsIdle && (IsSteady || IsSettled);
 
     /// <inheritdoc cref="RaftCore.IsWaitingForWrite"/>
     public bool IsWaitingForWrite => _core.IsWaitingForWrite;

@@ -18,10 +18,17 @@ internal sealed class LeaderLinkWatcher(NodeId self, int electionTicks, TimeSpan
     // The other voters of the groups that slow links have held up in the current election timeout, and whether each may lead one of them.
     private readonly SortedDictionary<NodeId, bool> _mayLeadByVoter = [];
     private readonly HashSet<(NodeId From, NodeId To)> _fasterLinks = [];
+    private readonly LinkTrialSchedule _schedule = new();
+    private readonly InheritedLoadDetector _inheritedLoad = new();
     private bool _hasNewFasterLinks;
     private long _tick;
 
-    public LinkTrialSchedule Schedule { get; } = new();
+    /// <summary>Records that this host has won an election after it took part in a trial.</summary>
+    public void OnTakeover(LinkTrial trial)
+    {
+        _schedule.OnTakeover();
+        _inheritedLoad.OnTakeover(trial.Deadline);
+    }
 
     public void Watch(Configuration configuration, TimeSpan now, long traffic, List<(NodeId To, LinkDatagram Datagram)> outbox)
     {
@@ -68,8 +75,10 @@ internal sealed class LeaderLinkWatcher(NodeId self, int electionTicks, TimeSpan
         _hasNewFasterLinks = false;
         if (_tick % electionTicks == 0)
         {
-            if (Schedule.Advance(isSlow: _mayLeadByVoter.Count > 0))
-                RequestTrial(outbox);
+            (TimeSpan Delay, long Bytes)? roundTrip = FindBestSlowRoundTrip();
+            bool isLoadInherited = _inheritedLoad.Advance(roundTrip);
+            if (_schedule.Advance(isSlow: _mayLeadByVoter.Count > 0, isLoadInherited) && roundTrip is not null)
+                RequestTrial(roundTrip.Value, outbox);
             _mayLeadByVoter.Clear();
         }
         return fasterLinks;
@@ -85,11 +94,14 @@ internal sealed class LeaderLinkWatcher(NodeId self, int electionTicks, TimeSpan
     private bool IsSlow(NodeId peer) => _links.TryGetValue(peer, out LinkDelayTracker? link) && link.IsSlow && IsWatched(link);
 
     // The successor must beat the best of the slow links. The worst may lead to a member that is down.
-    private void RequestTrial(List<(NodeId To, LinkDatagram Datagram)> outbox)
+    private (TimeSpan Delay, long Bytes)? FindBestSlowRoundTrip() => _mayLeadByVoter.Count == 0
+        ? null
+        : _mayLeadByVoter.Keys.Where(IsSlow).Min((TimeSpan, long)? (voter) => _links[voter].LastLateRoundTrip);
+
+    private void RequestTrial((TimeSpan Delay, long Bytes) roundTrip, List<(NodeId To, LinkDatagram Datagram)> outbox)
     {
         NodeId[] voters = [.. _mayLeadByVoter.Keys];
-        (TimeSpan Delay, long Bytes)[] roundTrips = [.. voters.Where(IsSlow).Select(voter => _links[voter].LastLateRoundTrip)];
-        if (roundTrips.Length == 0 || LinkTrial.CreateRequest(unchecked(++lastTrial), roundTrips.Min(), voters) is not { } request)
+        if (LinkTrial.CreateRequest(unchecked(++lastTrial), roundTrip, voters) is not { } request)
             return;
         _fasterLinks.Clear();
         foreach (NodeId candidate in voters.Where(voter => _mayLeadByVoter[voter]))

@@ -20,6 +20,7 @@ internal sealed class LinkMonitor
 
     private readonly Lock _lock = new();
     private readonly ILinkHost _host;
+    private readonly TimeSpan _tickInterval;
     private readonly TimeSpan _electionTimeout;
     private readonly LeaderLinkWatcher _watcher;
     private readonly Dictionary<NodeId, LinkTrial> _lastTrialByLeader = [];
@@ -32,6 +33,7 @@ internal sealed class LinkMonitor
     {
         _host = host;
         Self = self;
+        _tickInterval = tickInterval;
         _electionTimeout = tickInterval * electionTicks;
         _watcher = new LeaderLinkWatcher(self, electionTicks, _electionTimeout, processInstanceId);
     }
@@ -68,11 +70,17 @@ internal sealed class LinkMonitor
     {
         lock (_lock)
         {
-            if (_lastTrialByLeader.Values.Any(trial => Now - trial.StartedAt < TakeoverElectionTimeouts * _electionTimeout))
-                _watcher.Schedule.OnTakeover();
+            if (_lastTrialByLeader.Values.MaxBy(static trial => trial.StartedAt) is { } lastTrial
+                && Now - lastTrial.StartedAt < TakeoverElectionTimeouts * _electionTimeout)
+            {
+                _watcher.OnTakeover(lastTrial);
+            }
         }
         Watch(configuration);
     }
+
+    /// <summary>Returns <see cref="IHostTransport.BacklogDelayTo"/> in ticks.</summary>
+    public long BacklogTicksTo(NodeId peer) => (long)(_host.Transport.BacklogDelayTo(peer) / _tickInterval);
 
     /// <summary>Lets a message pass the backlog of its connection, if there is one.</summary>
     public void SendUrgentCopy(TimeoutNow message) =>

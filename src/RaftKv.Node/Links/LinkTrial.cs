@@ -34,16 +34,28 @@ internal sealed class LinkTrial(NodeId leader, LinkDatagram.TrialRequest request
 
     public TimeSpan StartedAt => startedAt;
 
+    public TimeSpan Deadline => request.Deadline;
+
+    /// <summary>Whether a round trip is far longer than the queue of a link that is merely saturated.</summary>
+    public static bool IsStalled(TimeSpan delay) => delay >= StalledDelayMin;
+
+    /// <summary>Returns the deadline of the trial for a late round trip. It grows with the slowness of the leader's links.</summary>
+    public static TimeSpan DeadlineFor((TimeSpan Delay, long Bytes) roundTrip)
+    {
+        // A larger load is represented by a part of it, with the same part of the time.
+        TimeSpan deadline = roundTrip.Delay / SpeedupMin / Math.Max(1, (double)roundTrip.Bytes / ChunkBytes / ChunksMax);
+        return IsStalled(roundTrip.Delay)
+            ? TimeSpan.FromTicks(Math.Max(deadline.Ticks, Math.Min(roundTrip.Delay.Ticks / StalledSpeedupMax, StalledDeadlineMax.Ticks)))
+            : deadline;
+    }
+
     /// <summary>Returns the trial that corresponds to one of the leader's late round trips, or null if none could show an advantage.</summary>
     public static LinkDatagram.TrialRequest? CreateRequest(long number, (TimeSpan Delay, long Bytes) roundTrip, IReadOnlyList<NodeId> peers)
     {
         if (peers.Count < 2)
             return null;
-        // A larger load is represented by a part of it, with the same part of the time.
         double chunks = (double)roundTrip.Bytes / ChunkBytes;
-        TimeSpan deadline = roundTrip.Delay / SpeedupMin / Math.Max(1, chunks / ChunksMax);
-        if (roundTrip.Delay >= StalledDelayMin)
-            deadline = TimeSpan.FromTicks(Math.Max(deadline.Ticks, Math.Min(roundTrip.Delay.Ticks / StalledSpeedupMax, StalledDeadlineMax.Ticks)));
+        TimeSpan deadline = DeadlineFor(roundTrip);
         int chunksPerPeer = Math.Max(ChunksPerPeerMin, (int)Math.Ceiling(Math.Min(chunks, ChunksMax) / (peers.Count - 1)));
         return deadline < DeadlineMin ? null : new LinkDatagram.TrialRequest(number, chunksPerPeer, deadline, peers);
     }

@@ -19,7 +19,8 @@ internal sealed class LinkTrialSchedule
 
     /// <summary>Called once in each election timeout. Returns whether a trial is due.</summary>
     /// <param name="isSlow">Whether this host's links hold up a group that it leads.</param>
-    public bool Advance(bool isSlow)
+    /// <param name="isLoadInherited">Whether any successor would be as slow; see <see cref="InheritedLoadDetector"/>.</param>
+    public bool Advance(bool isSlow, bool isLoadInherited = false)
     {
         _now++;
         if (isSlow)
@@ -28,7 +29,7 @@ internal sealed class LinkTrialSchedule
             (_pause, _nextTrialAt) = (PauseMin, 0);
         if (_now - _lastSlowAt >= 2 * RecoveredAfter && _now < _probationEndsAt)
             (_probation, _probationEndsAt) = (ProbationMin, 0);
-        if (!isSlow || _now < _nextTrialAt || _now < _probationEndsAt)
+        if (!isSlow || isLoadInherited || _now < _nextTrialAt || _now < _probationEndsAt)
             return false;
         // The pause grows slowly, because the first trials must match a large backlog, and a good link can fail them.
         (_nextTrialAt, _pause) = (_now + _pause, Math.Min(_pause + 1, PauseMax));

@@ -37,6 +37,9 @@ internal interface IHostTransport : ITransport
     {
     }
 
+    /// <summary>Returns how long data waits on the main connection to a peer, or zero unless that is backed up.</summary>
+    TimeSpan BacklogDelayTo(NodeId peer) => TimeSpan.Zero;
+
     /// <summary>Describes which peers are unreachable and why. Empty if all are reachable.</summary>
     string DescribeUnreachablePeers() => "";
 

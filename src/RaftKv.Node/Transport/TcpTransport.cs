@@ -213,6 +213,8 @@ internal sealed class TcpTransport : ITransport, IHostTransport, IMembershipForw
     void IHostTransport.SendUrgentCopy(NodeId to, GroupId group, Func<ReadOnlyMemory<byte>> encodeDatagram) =>
         _senders.GetValueOrDefault(to)?.SendUrgentCopy(group, encodeDatagram);
 
+    TimeSpan IHostTransport.BacklogDelayTo(NodeId peer) => _senders.GetValueOrDefault(peer)?.BacklogDelay ?? TimeSpan.Zero;
+
     void IHostTransport.SetAlwaysConnectedPeers(IReadOnlyCollection<NodeId> peers)
     {
         lock (_lock)

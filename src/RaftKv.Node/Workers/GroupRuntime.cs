@@ -52,6 +52,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             RunsApplicationCommands = machine is not IStoreStateMachine,
             GetClusterBytes = host.Services.AppliedBytes.Read,
             IsLeader = () => Status.Raft.Role == Role.Leader,
+            IsLinkCongested = () => Status.IsLeaderLinkCongested,
             IgnoresPauses = true,
             FindOutage = CreateErrorIfNoLeader,
         };

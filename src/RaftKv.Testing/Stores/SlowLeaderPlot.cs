@@ -28,4 +28,9 @@ internal enum SlowLeaderPlot
 
     // The witness takes the follower's place in the commits, so only the leader has them all.
     WitnessAndNarrowSeparateLinks,
+
+    // An upload fills the uplink of whichever member leads, so a successor must stay unless its own link narrows.
+    UploadFollowsLeader,
+    LateUploadFollowsLeader,
+    UploadingSuccessorNarrows,
 }

@@ -12,6 +12,7 @@ namespace RaftKv.Testing.Stores;
 /// <summary>
 /// The followers write 640 KiB to 1 MiB a second and hold locks, while links become slow and stay slow. It checks that a quorum with good links and
 /// disks, in which a full member has every committed entry, serves within a bound. If no quorum does better than the leader, the leader must stay.
+/// Work that follows the leadership must end.
 /// </summary>
 internal sealed class SlowLeaderStory
 {
@@ -19,6 +20,7 @@ internal sealed class SlowLeaderStory
     private const long Megabit = 125_000;
     private const int ServesWithinSeconds = 25;
     private const int ServesForSeconds = 3;
+    private const int UploadSecondsMax = 150;
     private const int LargeValueBytes = 256 * 1024;
     private const int SmallValueBytes = 16 * 1024;
 
@@ -34,6 +36,7 @@ internal sealed class SlowLeaderStory
     private readonly byte[] _value;
     private readonly List<Task> _pendingWrites = [];
     private SimulatedNode _leader;
+    private LeaderUpload? _upload;
     private Term _firstTerm;
     private double _writesPerSecond;
     private double _dueWrites;
@@ -67,7 +70,7 @@ internal sealed class SlowLeaderStory
         _value = new byte[plot switch
         {
             SlowLeaderPlot.UplinkOf1MegabitWithLargeValues => LargeValueBytes,
-            SlowLeaderPlot.UplinkOf1MegabitWithSmallValues => SmallValueBytes,
+            SlowLeaderPlot.UplinkOf1MegabitWithSmallValues or >= SlowLeaderPlot.UploadFollowsLeader => SmallValueBytes,
             _ => SmallValueBytes << random.Next(5),
         }];
         _writesPerSecond = 1024.0 * random.Range(640, 1024) / _value.Length;
@@ -79,7 +82,7 @@ internal sealed class SlowLeaderStory
 
     private long ElectionCount => _cluster.Nodes.Max(static node => node.Driver!.Term.Value) - _firstTerm.Value;
 
-    /// <summary>Runs one of the plots that decide on a handover, chosen by the seed's remainder. Returns the violation, or null.</summary>
+    /// <summary>Runs one of the plots that decide on a first handover, chosen by the seed's remainder. Returns the violation, or null.</summary>
     public static string? Run(ulong seed) => Run((SlowLeaderPlot)(seed % (ulong)SlowLeaderPlot.WitnessAndNarrowSeparateLinks), seed);
 
     /// <summary>Returns the violation, or null.</summary>
@@ -137,7 +140,17 @@ internal sealed class SlowLeaderStory
                 NarrowUplinkAndRequireService(_leader, Megabit);
                 Links.RemoveLimits();
                 WriteForSeconds(10);
-                NarrowSuccessorAndRequireHandover();
+                NarrowSuccessorAndRequireHandover(Megabit);
+                break;
+            case SlowLeaderPlot.UploadFollowsLeader:
+                RequireUploadToEnd(StartUpload(megabytes: 200, startDelaySeconds: _random.Range(0, 4)), electionsMax: 1);
+                break;
+            case SlowLeaderPlot.LateUploadFollowsLeader:
+                // A host waits longer for the load only when it takes over for the second time.
+                RequireUploadToEnd(StartUpload(megabytes: 50, startDelaySeconds: 12), electionsMax: _cluster.Nodes.Count + 1);
+                break;
+            case SlowLeaderPlot.UploadingSuccessorNarrows:
+                NarrowUploadingSuccessorAndRequireHandover();
                 break;
             default:
                 WriteForSeconds(SlowDownWithoutBetterQuorum(plot));
@@ -207,13 +220,44 @@ internal sealed class SlowLeaderStory
     }
 
     // The successor's own writes then wait for its uplink, so only the leadership is checked.
-    private void NarrowSuccessorAndRequireHandover()
+    private void NarrowSuccessorAndRequireHandover(long bytesPerSecond)
     {
         SimulatedNode successor = _cluster.Leader!;
-        Links.SetUplink(successor.Id, Megabit);
+        Links.SetUplink(successor.Id, bytesPerSecond);
         for (int second = 0; second < ServesWithinSeconds && _cluster.Leader == successor; second++)
             WriteForSeconds(1);
         SimulationException.ThrowUnless(_cluster.Leader != successor, "A successor whose uplink has narrowed stays the leader.");
+    }
+
+    // The members' own traffic is light, so an idle follower passes the trial.
+    private LeaderUpload StartUpload(int megabytes, int startDelaySeconds)
+    {
+        const long bytesPerSecond = 20 * Megabit;
+        _writesPerSecond /= 16;
+        _upload = new LeaderUpload(_cluster, megabytes << 20, startDelaySeconds * Second);
+        NarrowAll(Links.SetUplink, bytesPerSecond);
+        Links.SharedBufferBytes = (int)(bytesPerSecond * _upload.BufferMicros / Second);
+        return _upload;
+    }
+
+    private void RequireUploadToEnd(LeaderUpload upload, int electionsMax)
+    {
+        for (int second = 0; !upload.IsComplete; second++)
+        {
+            WriteForSeconds(1);
+            SimulationException.ThrowUnless(ElectionCount <= electionsMax, $"The leader has changed {ElectionCount} times during an upload.");
+            SimulationException.ThrowUnless(second < UploadSecondsMax, $"An upload has not ended in {UploadSecondsMax} s.");
+        }
+    }
+
+    // The router's buffer keeps its size, so its queue becomes five times as long.
+    private void NarrowUploadingSuccessorAndRequireHandover()
+    {
+        LeaderUpload upload = StartUpload(megabytes: 200, startDelaySeconds: 0);
+        WriteForSeconds(_random.Range(15, 35));
+        SimulationException.ThrowUnless(ElectionCount == 1, $"The leader has changed {ElectionCount} times during an upload.");
+        upload.BufferMicros *= 5;
+        NarrowSuccessorAndRequireHandover(4 * Megabit);
     }
 
     // The delay grows by less than an election timeout at a time, so the main connections keep delivering.
@@ -264,6 +308,7 @@ internal sealed class SlowLeaderStory
         {
             for (_dueWrites += _writesPerSecond / stepsPerSecond; _dueWrites >= 1; _dueWrites--)
                 _pendingWrites.Add(_writers[_writeCount % _writers.Length].PutAsync($"{_writeCount++ % 16}", _value).AsTaskInPlace());
+            _upload?.Advance();
             _cluster.Run(Second / stepsPerSecond);
         }
         int acknowledgedCount = _pendingWrites.Count(static write => write.IsCompletedSuccessfully);

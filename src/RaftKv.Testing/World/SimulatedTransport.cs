@@ -66,6 +66,8 @@ internal class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, 
             NetworkTo(to)?.SendUrgentCopy(node.Id, to, group, encodeDatagram);
     }
 
+    public TimeSpan BacklogDelayTo(NodeId peer) => NetworkTo(peer)?.BacklogDelay(node.Id, peer) ?? TimeSpan.Zero;
+
     public void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink) =>
         Network?.StartSnapshotFetch(node.Id, group, order, sink, work =>
         {

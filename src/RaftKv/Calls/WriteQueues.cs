@@ -101,6 +101,7 @@ internal sealed class WriteQueues
             WaitingBytesMax = waitingBytesMax,
             GetClusterBytes = appliedCommands is null ? _getClusterBytes : appliedCommands.Read,
             IsLeader = _member is { } member ? () => member.Status.Raft.Role == Role.Leader : null,
+            IsLinkCongested = appliedCommands is null ? () => _member?.Status.IsLeaderLinkCongested == true : null,
             IgnoresPauses = _member is not null,
             LostWrites = _member is null ? new LostWriteDetector() : null,
             FindOutage = Timeout.FindOutage,

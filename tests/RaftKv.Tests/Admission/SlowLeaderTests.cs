@@ -36,6 +36,13 @@ public sealed class SlowLeaderTests
     [InlineData(nameof(SlowLeaderPlot.FollowerWithHangingDisk))]
     public void The_leader_and_the_locks_stay_if_no_quorum_does_better(string plot) => AssertHolds(plot);
 
+    [Long]
+    [Theory]
+    [InlineData(nameof(SlowLeaderPlot.UploadFollowsLeader))]
+    [InlineData(nameof(SlowLeaderPlot.LateUploadFollowsLeader))]
+    [InlineData(nameof(SlowLeaderPlot.UploadingSuccessorNarrows))]
+    public void A_successor_that_inherits_an_upload_stays_unless_its_own_link_narrows(string plot) => AssertHolds(plot);
+
     private static void AssertHolds(string plot) => Assert.Empty(Enumerable.Range(0, Seeds.Rounds(2))
         .Select(round => SlowLeaderStory.Run(Enum.Parse<SlowLeaderPlot>(plot), Seeds.First + (ulong)round)).OfType<string>());
 }

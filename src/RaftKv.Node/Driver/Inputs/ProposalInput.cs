@@ -1,3 +1,4 @@
+using RaftKv.Node.Limits;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 
@@ -57,11 +58,17 @@ internal abstract class ProposalInput : RequestInput
     /// </summary>
     internal Term LastSentInTerm { get; set; }
 
+    /// <summary>The tick at which the core accepted the proposal in <see cref="LastSentInTerm"/>.</summary>
+    internal long SentAtTick { get; set; }
+
     /// <summary>Whether the proposal was forwarded twice in the same term, so that a rejection may apply only to the second copy.</summary>
     internal bool WasForwardedTwice { get; set; }
 
     /// <summary>Called once, on the driver's thread, with the state machine's result. Must not call back into the driver.</summary>
     protected internal abstract void Succeed(CommandResult result);
+
+    /// <summary>Lets the proposal count in its admission window even after it has failed. Returns null if it has no window.</summary>
+    internal virtual AdmissionQueue.TimedOutWrite? KeepInWindow() => null;
 
     /// <summary>Passes ownership of the buffer to the log, which may or may not return it to the pool.</summary>
     internal void TransferBufferToLog() => RentedBuffer = null;

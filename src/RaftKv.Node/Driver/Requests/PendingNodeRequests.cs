@@ -12,7 +12,7 @@ internal sealed class PendingNodeRequests(DriverContext context)
 
     public HeartbeatCopyTracker HeartbeatCopies { get; } = new(context);
 
-    public PendingProposals Proposals => field ??= new PendingProposals(context.Options, HeartbeatCopies);
+    public PendingProposals Proposals => field ??= new PendingProposals(context.Options, _state, HeartbeatCopies, TimedOutProposals);
 
     public PendingReads Reads { get; } = new(context.Options);
 
@@ -25,10 +25,15 @@ internal sealed class PendingNodeRequests(DriverContext context)
 
     public int Count => IsInUse ? Proposals.Count + Reads.Count + LeadershipTransfers.PendingCount : 0;
 
+    /// <summary>Whether there is no request, and no tick is needed to release one that has timed out.</summary>
+    public bool IsIdle => !IsInUse || (Count == 0 && TimedOutProposals.IsEmpty);
+
     /// <summary>
     /// Whether the current pump must submit requests to the core again, because a leader that they wait for became available during dispatch.
     /// </summary>
     public bool MustResubmitToCore { get; set; }
+
+    private TimedOutProposalTracker TimedOutProposals => field ??= new TimedOutProposalTracker(context, HeartbeatCopies);
 
     public void Add(RequestInput request)
     {
@@ -99,7 +104,7 @@ internal sealed class PendingNodeRequests(DriverContext context)
             return;
         ScheduleRetry();
         FailExpired();
-        IsInUse = Count > 0;
+        IsInUse = !IsIdle;
     }
 
     /// <summary>Fails the proposals and reads that have timed out.</summary>

@@ -13,7 +13,8 @@ namespace RaftKv.Node.Driver.Requests;
 /// delivered twice, with only the second copy arriving after the leader was deposed (test
 /// A_forwarded_proposal_refused_after_it_was_appended_is_applied_once).
 /// </remarks>
-internal sealed class PendingProposals(NodeDriverOptions options, HeartbeatCopyTracker heartbeatCopies)
+internal sealed class PendingProposals(
+    NodeDriverOptions options, DriverState state, HeartbeatCopyTracker heartbeatCopies, TimedOutProposalTracker timedOutProposals)
 {
     private const int BatchProposalsMax = 1024;
     private const int BatchBytesMax = 1024 * 1024;
@@ -133,6 +134,10 @@ internal sealed class PendingProposals(NodeDriverOptions options, HeartbeatCopyT
                 _requests.Complete(proposal);
                 proposal.Succeed(response.Result);
             }
+            else
+            {
+                timedOutProposals.OnApplied(response.RequestId);
+            }
         }
         (appliedInput.Results as ProposalResultList)?.ReturnToPool();
         if (appliedInput.Through.Term > _appliedTerm)
@@ -161,13 +166,17 @@ internal sealed class PendingProposals(NodeDriverOptions options, HeartbeatCopyT
         while (_requests.PeekExpired(nowTick) is ProposalInput proposal)
         {
             if (IsSent(proposal))
+            {
+                timedOutProposals.Add(proposal);
                 Fail(proposal, RaftKvError.Timeout, "The deadline passed; the write may still be applied.", WriteOutcome.Unknown, leader);
+            }
             else
             {
                 string message = options.AppendOutageDescription("No leader accepted the write before the deadline.");
                 Fail(proposal, RaftKvError.NoLeader, message, WriteOutcome.NotApplied, leader);
             }
         }
+        timedOutProposals.Tick();
         _unsentProposals.RemoveAll(static proposal => proposal.IsCompleted);
         // The leader's messages can stay late for days.
         if (_requestIdsToForwardAgain.Count > 0)
@@ -197,6 +206,7 @@ internal sealed class PendingProposals(NodeDriverOptions options, HeartbeatCopyT
             WriteOutcome outcome = IsSent(proposal) ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
             Fail(proposal, reason.Error, reason.Message, outcome, NodeId.None, reason.InnerException);
         }
+        timedOutProposals.ReleaseAll();
         _unsentProposals.Clear();
     }
 
@@ -244,6 +254,7 @@ internal sealed class PendingProposals(NodeDriverOptions options, HeartbeatCopyT
             {
                 case ProposeStatus.Appended or ProposeStatus.Forwarded:
                     proposal.LastSentInTerm = term;
+                    proposal.SentAtTick = state.CurrentTick;
                     _sentByRequestId.Add(proposal.RequestId, proposal);
                     if (result.Status == ProposeStatus.Appended)
                         OnAppended(proposal, result.Position.Term, index);

@@ -46,6 +46,7 @@ internal sealed class AdmissionQueue(
     private readonly long _createdAt = time.GetTimestamp();
     private long _inFlightBytes;
     private int _inFlightCount;
+    private int _timedOutCount;
 
     // Changing it takes all tickets out of the window.
     private int _windowEpoch;
@@ -72,6 +73,9 @@ internal sealed class AdmissionQueue(
     /// <summary>Returns whether the writer is on the leader. It is called under the queue's lock. Null for a client.</summary>
     public Func<bool>? IsLeader { get => _window.IsLeader; init => _window.IsLeader = value; }
 
+    /// <summary>Reads <see cref="RaftNodeStatus.IsLeaderLinkCongested"/>. It is called under the queue's lock.</summary>
+    public Func<bool>? IsLinkCongested { get; init; }
+
     /// <summary>Whether a pause of the process extends the waiters' deadlines, as it does for a member's proposals, which count ticks.</summary>
     public bool IgnoresPauses { get; init; }
 
@@ -90,13 +94,14 @@ internal sealed class AdmissionQueue(
     // The owner may have stopped because the application's clock throws.
     private long Now => _isStopped ? _createdAt : time.GetTimestamp();
 
-    private bool HasRoom => _inFlightBytes < _window.Bytes || _inFlightCount < AdmissionWindow.WritesInFlightMin || _isStopped;
+    private bool HasRoom => _window.HasRoom(_inFlightBytes, _inFlightCount) || _isStopped;
 
     private long AverageBytesInFlight => _inFlightBytes / Math.Max(1, _inFlightCount);
 
     /// <summary>How long a write may wait now. If it were sent later, it would probably end with an unknown outcome.</summary>
-    public TimeSpan WaitMax =>
-        Durations.Min(timeout - Durations.Min((timeout / 5) + ExpectedLatency, timeout / 2), GetWaitLimit?.Invoke() ?? timeout);
+    /// <remarks>A high latency may be over soon, so a write may wait for half of the timeout, unless a narrow link causes that latency.</remarks>
+    public TimeSpan WaitMax => Durations.Min(
+        timeout - Durations.Min((timeout / 5) + ExpectedLatency, timeout * (_window.IsLinkNarrow ? 0.9 : 0.5)), GetWaitLimit?.Invoke() ?? timeout);
 
     /// <inheritdoc cref="AdmissionWindow.ExpectedLatency"/>
     public TimeSpan ExpectedLatency => _window.ExpectedLatency;
@@ -143,6 +148,16 @@ internal sealed class AdmissionQueue(
         AddHeld(1, payloadBytes);
         ticket.LeaveWindow();
         return new HeldWrite(this, payloadBytes, kind, ticket.StartedAt);
+    }
+
+    /// <summary>Counts a write as in flight beyond the end of its call, because it still occupies a link. Only for a member.</summary>
+    public TimedOutWrite KeepTimedOut(in AdmissionSample write)
+    {
+        // A write that was sent late also times out on a link that is merely long.
+        bool showsCongestion = time.GetElapsedTime(_createdAt, Now) - write.AdmittedAt >= timeout / 2;
+        using (Uninterruptible.Enter(_lock))
+            AddTimedOut(1, write, showsCongestion);
+        return new TimedOutWrite(this, write, showsCongestion);
     }
 
     /// <summary>Completes in place when the current waiters have left, before any later waiter continues.</summary>
@@ -212,7 +227,11 @@ internal sealed class AdmissionQueue(
     private bool IsLastingBacklog(long now) =>
         WaitingCount > 0 && time.GetElapsedTime(_backlogStartedAt, now) >= (timeout < LastingBacklogMin ? timeout : LastingBacklogMin);
 
-    private ObservedLoad LoadAt(long now) => new(time.GetElapsedTime(_createdAt, now), _inFlightBytes, GetClusterBytes?.Invoke() ?? 0);
+    private ObservedLoad LoadAt(long now) => new(time.GetElapsedTime(_createdAt, now), _inFlightBytes, GetClusterBytes?.Invoke() ?? 0)
+    {
+        IsLinkCongested = IsLinkCongested?.Invoke() == true,
+        HasTimedOutWrites = _timedOutCount > 0,
+    };
 
     private AdmissionTicket CreateTicket(long bytes, long startedAt, long now, in ObservedLoad load)
     {
@@ -237,6 +256,25 @@ internal sealed class AdmissionQueue(
             (_windowEpoch, _inFlightBytes, _inFlightCount) = (_windowEpoch + 1, 0, 0);
         else
             _window.OnCompleted(write, load, IsLastingBacklog(now));
+    }
+
+    private void AddTimedOut(int count, in AdmissionSample write, bool showsCongestion)
+    {
+        _inFlightBytes += count * write.Bytes;
+        _inFlightCount += count;
+        _timedOutCount += showsCongestion ? count : 0;
+    }
+
+    private void LeaveTimedOut(in AdmissionSample write, bool showsCongestion, bool isApplied)
+    {
+        long now = Now;
+        using (Uninterruptible.Enter(_lock))
+        {
+            AddTimedOut(-1, write, showsCongestion);
+            if (isApplied)
+                _window.OnAppliedLate(write, time.GetElapsedTime(_createdAt, now));
+        }
+        StartDispatching();
     }
 
     private void AddHeld(int count, long payloadBytes)
@@ -454,5 +492,12 @@ internal sealed class AdmissionQueue(
             queue.WaitAsync(queue._resumedWaiters, new AdmissionRequest(payloadBytes, kind, Keys: default, token), startedAt, token);
 
         public void Dispose() => queue.AddHeld(-1, payloadBytes);
+    }
+
+    /// <summary>A write that still counts after its call has timed out; see <see cref="KeepTimedOut"/>.</summary>
+    internal readonly struct TimedOutWrite(AdmissionQueue queue, AdmissionSample write, bool showsCongestion)
+    {
+        /// <summary>Frees its part of the window. Call it once.</summary>
+        public void Leave(bool isApplied) => queue.LeaveTimedOut(write, showsCongestion, isApplied);
     }
 }

@@ -27,7 +27,7 @@ internal sealed class AdmissionTicket(AdmissionQueue queue) : IDisposable
     /// <summary>The ticket has its part of the window while this is the queue's epoch. The queue's lock guards it.</summary>
     public int? WindowEpoch { get; set; }
 
-    private AdmissionQueue Queue => queue;
+    public AdmissionQueue Queue => queue;
 
     /// <summary>Becomes an owner of the ticket that the current call has from a queue. Returns null if it has none.</summary>
     public static AdmissionTicket? TryJoinCurrent(AdmissionQueue queue) =>

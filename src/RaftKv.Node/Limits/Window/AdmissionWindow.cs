@@ -12,8 +12,8 @@ namespace RaftKv.Node.Limits;
 /// <param name="feedsAnotherWindow">Whether admitted writes pass a second window, so that no renewal waits behind this one.</param>
 internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feedsAnotherWindow = false)
 {
-    /// <summary>How many writes are admitted however large they are, so that one is transmitted while the other is flushed.</summary>
-    public const int WritesInFlightMin = 2;
+    // How many writes are admitted however large they are, so that one is transmitted while the other is flushed.
+    private const int WritesInFlightMin = 2;
 
     // The first window. It is also added at each growth, so that a small window gains on the large window of another writer.
     private const long StepBytes = 16 * 1024;
@@ -78,6 +78,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     private IneffectiveShrinkDetector _ineffectiveShrinks;
     private ShrinkProbe _probe;
     private SaturationDetector _saturation;
+    private CongestionTracker _congestion;
 
     public long Bytes { get; private set => field = Math.Min(value, bytesMax); } = Math.Min(StepBytes, bytesMax);
 
@@ -93,6 +94,9 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     /// <inheritdoc cref="CompletionStatistics.ExpectedLatency"/>
     public TimeSpan ExpectedLatency => _statistics.ExpectedLatency;
 
+    /// <inheritdoc cref="CongestionTracker.IsNarrow"/>
+    public bool IsLinkNarrow => _congestion.IsNarrow;
+
     private bool IsMember => IsLeader is not null;
 
     // Only the first writes rely on an assumed bandwidth. Later, a slow write may have met other writers' queues on a narrow link.
@@ -103,6 +107,12 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
 
     // A queue that is still growing takes longer to drain, so the probe then gets up to twice the limit of the queue.
     private TimeSpan SlowProbeAgeMin => QueueDelayLimitFactor * _queueDelay * Math.Clamp(_saturation.Slowdown - 1, 1, 2);
+
+    /// <summary>Returns whether another write may be admitted beside those in flight.</summary>
+    public bool HasRoom(long inFlightBytes, int inFlightCount) =>
+        inFlightBytes < (_congestion.IsCongested ? Math.Min(Bytes, StepBytes) : Bytes)
+        // If a link needs seconds for a few large writes, two of each writer would all time out.
+        || inFlightCount < (IsLinkNarrow && ExpectedLatency > timeout / 4 ? 1 : WritesInFlightMin);
 
     /// <summary>Records the load between completions. Call it for each new write, and regularly while writes wait.</summary>
     public void Observe(in ObservedLoad load)
@@ -128,12 +138,12 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         Flight flight = Measure(write, load);
         // With group commit, a write also waits for the flush before its own. A saturated link is never idle.
         TimeSpan idleTime = Min(_statistics.IdleTime - write.IdleTime, 2 * _base.Latency);
-        TimeSpan pipelineLatency = Min(Max(_base.Latency, idleTime), (timeout / 2) - _queueDelay);
+        TimeSpan pipelineLatency = IsLinkNarrow ? TimeSpan.Zero : Min(Max(_base.Latency, idleTime), (timeout / 2) - _queueDelay);
         TimeSpan queueDelay = TargetQueueDelay(write, flight);
         TimeSpan queueDelayLimit = QueueDelayLimit(queueDelay, flight, isLastingBacklog);
         // A steady load must not pay for another cut every few seconds. A flood makes writes wait, which lets the tolerance expire.
         _toleratedSeconds.Add(write.Wait == TimeSpan.Zero ? Math.Min(flight.Latency.TotalSeconds, _toleratedSeconds.Value) : 0, load.Now);
-        if (_ineffectiveShrinks.OnCompleted(write.AdmittedAt, flight.Latency, load.Now) is { } before && !_saturation.IsSaturated(load.Now))
+        if (_ineffectiveShrinks.OnCompleted(write.AdmittedAt, flight.Latency, load.Now) is { } before && !IsSaturated(load.Now))
         {
             Bytes = Math.Max(Bytes, Math.Max(before.WindowBytes, SteadyLoadBytesAt(before.Latency)));
             _acceptedLatency = Min(AcceptedLatencyFactor * before.Latency, timeout / 2);
@@ -180,6 +190,11 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         }
     }
 
+    /// <summary>Records that a write has been applied after its call had timed out.</summary>
+    public void OnAppliedLate(in AdmissionSample write, TimeSpan now) => _statistics.AddTimeout(write, now - write.AdmittedAt);
+
+    private bool IsSaturated(TimeSpan now) => IsLinkNarrow || _saturation.IsSaturated(now);
+
     // A stalled cluster completes nothing. A client's write that a later one has passed was lost, whereas a member repeats such a write.
     private bool HasMetQueue(in AdmissionSample write, in ObservedLoad load) =>
         load.ClusterBytes != write.ClusterBytes && (IsMember || _lastCompleted.AdmittedAt <= write.AdmittedAt);
@@ -189,8 +204,16 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         LoadedDelay? silence = _silences.Observe(load, hasCompleted, countsOwnSilences: _lastCompleted.Wait > LongWaitMin);
         bool hasMeasuredBase = _base.Update(silence, LightestLoadBytes, load.Now);
         TimeSpan probeAge = _probe.AgeAt(load.Now), probeAgeMax = SlowProbeFactorMax * _queueDelay;
+        _congestion.Observe(load);
+        if (IsLinkNarrow && _congestion.IsCongested)
+        {
+            Bytes = Math.Min(Bytes, StepBytes);
+            _shrunkAt = load.Now;
+            _toleratedSeconds = default;
+            _acceptedLatency = TimeSpan.Zero;
+        }
         // A restored window would now queue several seconds of writes ahead of the renewals and heartbeats.
-        if (_saturation.IsSaturated(load.Now))
+        if (IsSaturated(load.Now))
         {
             _steadyRate.Forget();
             return;

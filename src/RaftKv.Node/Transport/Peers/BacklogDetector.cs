@@ -15,6 +15,7 @@ internal sealed class BacklogDetector(TimeSpan electionTimeout)
     private readonly Lock _lock = new();
     private readonly TimeSpan _delayMax = electionTimeout / 5 < DelayCap ? electionTimeout / 5 : DelayCap;
     private TimeSpan _requestedAt;
+    private TimeSpan _lastEchoDelay;
     private long _bytesAtRequest;
     private bool _isAwaitingEcho;
     private bool _wasLastEchoLate;
@@ -36,12 +37,24 @@ internal sealed class BacklogDetector(TimeSpan electionTimeout)
     public void OnEcho(TimeSpan now)
     {
         lock (_lock)
-            (_wasLastEchoLate, _isAwaitingEcho) = (_isAwaitingEcho && now - _requestedAt > _delayMax, false);
+        {
+            _lastEchoDelay = WaitAt(now);
+            (_wasLastEchoLate, _isAwaitingEcho) = (_lastEchoDelay > _delayMax, false);
+        }
     }
 
     public bool IsBackedUp(TimeSpan now)
     {
         lock (_lock)
-            return _wasLastEchoLate || (_isAwaitingEcho && now - _requestedAt > _delayMax);
+            return _wasLastEchoLate || WaitAt(now) > _delayMax;
     }
+
+    /// <summary>Returns the longer of the last echo's time and the wait for the next one. It is zero unless the connection is backed up.</summary>
+    public TimeSpan DelayAt(TimeSpan now)
+    {
+        lock (_lock)
+            return IsBackedUp(now) ? TimeSpan.FromTicks(Math.Max(_lastEchoDelay.Ticks, WaitAt(now).Ticks)) : TimeSpan.Zero;
+    }
+
+    private TimeSpan WaitAt(TimeSpan now) => _isAwaitingEcho ? now - _requestedAt : TimeSpan.Zero;
 }

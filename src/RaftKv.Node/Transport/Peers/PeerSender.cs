@@ -156,6 +156,9 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     /// <inheritdoc cref="IHostTransport.SendUrgentCopy"/>
     public void SendUrgentCopy(GroupId group, Func<ReadOnlyMemory<byte>> encodeDatagram) => FindSenderOfCopy()?.Send(group, encodeDatagram());
 
+    /// <inheritdoc cref="BacklogDetector.DelayAt"/>
+    public TimeSpan BacklogDelay => _urgentSender?.Backlog.DelayAt(ConnectionTime.Now) ?? TimeSpan.Zero;
+
     /// <summary>Sends what is queued without ever waiting for the socket.</summary>
     public void Flush()
     {

@@ -62,6 +62,7 @@ internal sealed class GroupStatusReporter(NodeStatusPublisher publisher, Func<in
             IsRepairing = driver.IsRepairing,
             IsRebuilding = driver.IsRebuilding,
             IsPartiallyRestored = driver.IsPartiallyRestored,
+            IsLeaderLinkCongested = _publishedProgress.IsLeaderLinkCongested,
             IsStateDisputed = driver.IsStateDisputed,
             NotReadyReason = driver.NotReadyReason,
             Health = driver.Health,
@@ -85,8 +86,10 @@ internal sealed class GroupStatusReporter(NodeStatusPublisher publisher, Func<in
     // Proposals wait for admission only behind others that are pending.
     private Progress ReadProgress(NodeDriver driver) => new(
         driver.Term, driver.LogEnd, driver.Commit, driver.Applied,
-        driver.PendingProposals == 0 ? 0 : driver.PendingProposals + countWaitingProposals(), driver.PendingReads);
+        driver.PendingProposals == 0 ? 0 : driver.PendingProposals + countWaitingProposals(), driver.PendingReads,
+        driver.IsLeaderLinkCongested);
 
     private readonly record struct Progress(
-        Term Term, (LogIndex Last, LogIndex Durable) LogEnd, LogIndex Commit, LogIndex Applied, int PendingProposals, int PendingReads);
+        Term Term, (LogIndex Last, LogIndex Durable) LogEnd, LogIndex Commit, LogIndex Applied, int PendingProposals, int PendingReads,
+        bool IsLeaderLinkCongested);
 }

@@ -56,6 +56,8 @@ internal sealed class AwaitableProposal : ProposalInput
         _completion.Fail(reason);
     }
 
+    internal override AdmissionQueue.TimedOutWrite? KeepInWindow() => _ticket!.Queue.KeepTimedOut(_ticket.Sample);
+
     // The driver no longer tracks the request, so it must complete even if the application's clock throws.
     protected internal override void Succeed(CommandResult result)
     {

@@ -42,6 +42,14 @@ internal sealed class LinkBandwidthLimiter(VirtualTimeEventQueue events)
         _mainDelayMicros.Clear();
     }
 
+    /// <summary>Adds other traffic to a limited uplink until its queue is this long, as an upload does. Returns the bytes that fit.</summary>
+    public long FillUplink(NodeId member, long queueMicros)
+    {
+        long micros = Math.Max(0, queueMicros - QueueMicros(member, NodeId.None));
+        Occupy(member, NodeId.None, micros);
+        return micros * _sharedBytesPerSecond[(member, NodeId.None)] / 1_000_000;
+    }
+
     /// <summary>Returns the time to send a part of a snapshot. It has its own connection, so it queues only on a shared link.</summary>
     public long SnapshotMicros(NodeId from, NodeId to, int byteCount) => _sharedBytesPerSecond.ContainsKey(QueueOf(from, to))
         ? Occupy(from, to, TransferMicros(from, to, byteCount))

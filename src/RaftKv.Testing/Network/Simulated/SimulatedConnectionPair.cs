@@ -27,17 +27,23 @@ internal sealed class SimulatedConnectionPair(VirtualTimeEventQueue events, Time
         }
     }
 
+    /// <inheritdoc cref="BacklogDetector.DelayAt"/>
+    public TimeSpan BacklogDelay
+    {
+        get
+        {
+            RecordDueEcho();
+            return _backlog.DelayAt(Now);
+        }
+    }
+
     private TimeSpan Now => TimeSpan.FromMicroseconds(events.NowMicros);
 
     /// <summary>Records urgent traffic on the main connection, and returns whether it needs a copy.</summary>
     /// <param name="echoMicros">How long an echo takes behind the bytes that are queued now.</param>
     public bool OnUrgentTraffic(long echoMicros)
     {
-        if (_mainFault == ConnectionFault.None && _echoDueAtMicros is { } dueAt && dueAt <= events.NowMicros)
-        {
-            _backlog.OnEcho(TimeSpan.FromMicroseconds(dueAt));
-            _echoDueAtMicros = null;
-        }
+        RecordDueEcho();
         if (_backlog.TryBeginEcho(MainBytes, Now))
             _echoDueAtMicros = events.NowMicros + echoMicros;
         return _backlog.IsBackedUp(Now);
@@ -67,6 +73,15 @@ internal sealed class SimulatedConnectionPair(VirtualTimeEventQueue events, Time
         _mainFault = _urgentFault = ConnectionFault.None;
         _stalledArrivals.ForEach(onArrival => events.ScheduleAfter(0, onArrival));
         _stalledArrivals.Clear();
+    }
+
+    private void RecordDueEcho()
+    {
+        if (_mainFault == ConnectionFault.None && _echoDueAtMicros is { } dueAt && dueAt <= events.NowMicros)
+        {
+            _backlog.OnEcho(TimeSpan.FromMicroseconds(dueAt));
+            _echoDueAtMicros = null;
+        }
     }
 
     // A working connection always delivers something: a keepalive, or a part of a large frame.

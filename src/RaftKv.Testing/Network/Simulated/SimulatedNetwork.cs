@@ -224,6 +224,9 @@ internal sealed class SimulatedNetwork
             TransmitUrgent(from, to, DatagramOverheadBytes + datagram.Length, () => _getMember(to).ReceiveDatagram(from, group, datagram));
     }
 
+    /// <inheritdoc cref="IHostTransport.BacklogDelayTo"/>
+    internal TimeSpan BacklogDelay(NodeId from, NodeId to) => _connections.GetValueOrDefault((from, to))?.BacklogDelay ?? TimeSpan.Zero;
+
     /// <summary>Starts a snapshot fetch. The sink's calls run as work of the receiving member.</summary>
     internal void StartSnapshotFetch(NodeId to, GroupId group, SnapshotOrder request, ISnapshotSink sink, Action<Action> runOnReceiver)
     {
