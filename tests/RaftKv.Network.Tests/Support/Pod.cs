@@ -39,7 +39,7 @@ internal sealed record Pod(TestNetwork Network, TestHost Host, HostProcess Proce
     /// <summary>Opens a request that does not end. It has a line for each write to the key <c>event</c>.</summary>
     public async Task<StreamReader> OpenEventsAsync() => new(await Network.Http.GetStreamAsync(Url("/events")));
 
-    private Uri Url(string path) => new($"http://{Host.Address}:{HttpPort}{path}");
+    public Uri Url(string path) => new($"http://{Host.Address}:{HttpPort}{path}");
 
     private async Task<string> RepeatAsync(HttpMethod method, string path)
     {

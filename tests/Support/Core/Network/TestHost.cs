@@ -55,10 +55,20 @@ internal sealed class TestHost : IDisposable
     }
 
     /// <summary>Slows down what is sent to it. What would have to wait for more than a fifth of a second is dropped.</summary>
-    public void LimitRate(int bytesPerSecond) => LimitRate(_switch, Port, bytesPerSecond);
+    public void LimitRate(int bytesPerSecond) => LimitRate(_switch, Port, bytesPerSecond, queue: null);
 
     /// <summary>Slows down what it sends, as <see cref="LimitRate(int)"/> does for what it receives.</summary>
-    public void LimitUplink(int bytesPerSecond) => LimitRate(_own, "eth0", bytesPerSecond);
+    /// <param name="bytesPerSecond">The rate.</param>
+    /// <param name="queue">The longest wait, if it is not a fifth of a second.</param>
+    public void LimitUplink(int bytesPerSecond, TimeSpan? queue = null) => LimitRate(_own, "eth0", bytesPerSecond, queue);
+
+    /// <summary>Routes all that it sends over IPv4 through another host. Its TCP is CUBIC, which fills the queue of that host's uplink.</summary>
+    /// <remarks>The kernel lets a connection put only a few packets into a queue on its own host.</remarks>
+    public void SendThrough(TestHost router)
+    {
+        router.Run("cd /proc/sys/net/ipv4; echo 1 > ip_forward; echo 0 > conf/all/send_redirects; echo 0 > conf/eth0/send_redirects");
+        Run($"for half in 0 128; do ip route add 192.0.2.$half/25 via {router.Address} dev eth0 onlink congctl cubic; done");
+    }
 
     public void RestoreUplink() => _own.Run("tc qdisc delete dev eth0 root");
 
@@ -95,10 +105,11 @@ internal sealed class TestHost : IDisposable
 
     private string AddAddresses() => $"ip address add {Address}/24 dev eth0\nip address add {AddressV6}/64 dev eth0 nodad";
 
-    private static void LimitRate(Namespaces sender, string device, int bytesPerSecond)
+    private static void LimitRate(Namespaces sender, string device, int bytesPerSecond, TimeSpan? queue)
     {
         Namespaces.Require("tc");
-        string? refusal = sender.TryRun($"tc qdisc replace dev {device} root tbf rate {8L * bytesPerSecond}bit burst 4kb latency 200ms");
+        string? refusal = sender.TryRun(
+            $"tc qdisc replace dev {device} root tbf rate {8L * bytesPerSecond}bit burst 4kb latency {(int)(queue?.TotalMilliseconds ?? 200)}ms");
         Assert.SkipWhen(refusal is not null, $"This system cannot slow down a link: {refusal}");
     }
 }

@@ -40,6 +40,9 @@ internal sealed class TestNetwork : IDisposable
     /// <summary>A folder that all hosts see and that goes with the network.</summary>
     public string Folder => _folder.Path;
 
+    /// <summary>Where the hosts reach the test itself.</summary>
+    public static IPAddress OwnAddress => AddressOf(OwnNumber);
+
     /// <summary>Makes a network without hosts; skips the test where that cannot be done.</summary>
     public static TestNetwork Create()
     {
@@ -113,6 +116,15 @@ internal sealed class TestNetwork : IDisposable
             socket.Dispose();
             throw;
         }
+    }
+
+    /// <summary>Listens at <see cref="OwnAddress"/>.</summary>
+    public Socket Listen(int port)
+    {
+        Socket socket = _switch.OpenSocket();
+        socket.Bind(new IPEndPoint(OwnAddress.MapToIPv6(), port));
+        socket.Listen();
+        return socket;
     }
 
     /// <summary>A handler as that of <see cref="Http"/>, for clients with other settings.</summary>
