@@ -16,7 +16,8 @@ internal static class QueueOperationScenarios
         see.Note("first page of delayed items", page.Items.Select(item => $"{item.ValueText}, {item.State}, due {Describe.Value(item.DueTime)}"));
         see.Note("second page", (await queues.ListItemsAsync("q", QueueItemState.Delayed, page.Next)).Items.Select(item => item.ValueText));
 
-        await see.CallAsync("pause", () => queues.PauseAsync("q"));
+        // Release 0.11 has another return type, so the call is bound when it runs.
+        await ((dynamic)queues).PauseAsync("q", CancellationToken.None);
         see.Note("paused", (await queues.GetStatusAsync("q")).IsPaused);
         await see.CallAsync("take during the pause", () => queues.TakeAsync("q", atOnce));
         await queues.ResumeAsync("q");
