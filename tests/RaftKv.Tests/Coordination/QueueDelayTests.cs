@@ -66,7 +66,7 @@ public sealed class QueueDelayTests
     [Fact]
     public void A_consumer_that_has_dropped_a_late_delay_reads_the_queue_again_when_that_delay_is_next()
     {
-        QueueItemIndex index = new();
+        QueueItemIndex index = new(readyItemsMax: int.MaxValue);
         for (int i = 0; index.DelayedItems.Count == i; i++)
             index.AddOrReplace(new DelayedItem($"{i}", Start.AddSeconds(i)));
         while (index.DelayedItems.Count > 1)
