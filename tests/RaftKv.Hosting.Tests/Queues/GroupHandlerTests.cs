@@ -75,10 +75,12 @@ public sealed class GroupHandlerTests
     public void Groups_take_turns_although_a_consumer_keeps_only_a_few_in_memory() => SimulatedMember.Run(async member =>
     {
         const int Groups = 40;
-        await FillAsync(member.Store, count: 3 * Groups, static number => $"{number / 3}");
+        // With the real limit, a consumer has room for all tickets of one commit.
+        for (int number = 0; number < 3 * Groups; number++)
+            await member.Store.Queues.EnqueueAsync(Name, number, TypeOf<int>(), group: $"{number / 3}");
         TakeOptions options = new();
         QueueConsumer consumer = member.Store.Queues.CreateConsumer(Name, new QueueConsumerOptions(KeptItemsMax: 8), options.TimeToLive);
-        _ = consumer.Dispatcher.RunAsync();
+        Task dispatching = consumer.Dispatcher.RunAsync();
         QueueHandlerSlot slot = new(consumer, options, isOnlySlot: true, CancellationToken.None);
 
         foreach (int number in Enumerable.Range(0, 3 * Groups).OrderBy(static number => number % 3))
@@ -88,6 +90,8 @@ public sealed class GroupHandlerTests
             Assert.InRange(consumer.Dispatcher.ReadyItemCount, 0, 8 + 1);
             await item.CompleteAsync();
         }
+        consumer.Dispatcher.StopWhenIdle();
+        await dispatching;
     });
 
     [Fact]
