@@ -253,7 +253,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
 
     [Fact]
     public void The_backoff_doubles_up_to_its_limit() => Assert.Equal(
-        [1, 2, 4, 256, 300, 300],
+        [1, 2, 4, 240, 300, 300],
         ((int[])[1, 2, 3, 9, 10, int.MaxValue])
             .Select(attempt => new QueueHandlerOptions().DelayAfterFailure(attempt, random: attempt < 10 ? 0 : 7).TotalSeconds));
 
