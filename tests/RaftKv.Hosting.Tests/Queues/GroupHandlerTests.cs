@@ -142,7 +142,7 @@ public sealed class GroupHandlerTests
         await member.SettleAsync();
 
         TimeSpan[] delays = [.. (await member.Store.Queues.ListItemsAsync(Name, QueueItemState.Delayed)).Items
-            .Select(static item => item.DueTime!.Value - item.Since!.Value).Distinct()];
+            .Select(static item => item.DueTime!.Value - item.Since!.Value).DistinctBy(static delay => Math.Round(delay.TotalSeconds))];
 
         Assert.InRange(delays.Length, 4, 8);
         Assert.All(delays, static delay => Assert.InRange(delay.TotalSeconds, 99.9, 125.1));
