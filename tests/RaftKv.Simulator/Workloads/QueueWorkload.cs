@@ -130,7 +130,7 @@ internal sealed class QueueWorkload : FeatureWorkload
     private async Task ChangeListedAsync(KeyValueStore store, SplittableRandom random, Func<Item, Task> change)
     {
         List<QueueItemInfo> listed = [];
-        foreach (QueueItemState state in Enum.GetValues<QueueItemState>())
+        foreach (QueueItemState state in (QueueItemState[])[QueueItemState.Running, QueueItemState.Delayed, QueueItemState.Dead])
             listed.AddRange((await store.Queues.ListItemsAsync(Queue, state, limit: 2)).Items);
         if (listed.Count > 0)
             await change(_ledger.Find(listed[random.Next(listed.Count)].ValueText));
