@@ -62,7 +62,7 @@ public sealed class FeedStreamTests
                 IKeyValueStore store = http.RequestServices.GetRequiredKeyedService<IKeyValueStore>(key);
                 return TypedResults.ServerSentEvents(ownData is null
                     ? store.StreamFeedAsync(KeyRange.Prefix(prefix), http)
-                    : store.StreamFeedAsync<string>(KeyRange.Prefix(prefix), http, static next => $$"""{"key":"{{next.KeyText}}"}"""));
+                    : store.StreamFeedAsync(KeyRange.Prefix(prefix), http, static next => $$"""{"key":"{{next.KeyText}}"}""")!);
             }));
         IKeyValueStore store = replica.App.Services.GetRequiredKeyedService<IKeyValueStore>(path.EndsWith("second", StringComparison.Ordinal)
             ? "second"
