@@ -37,7 +37,8 @@ public static class HealthExtensions
             if (storeOptions.Backup is not null || storeOptions.EmptySettings.Contains(OptionsReader.BackupFolderKey))
             {
                 checkOptions.Registrations.Add(new HealthCheckRegistration(
-                    $"{prefix}-backup", provider => new BackupHealthCheck(builder.GetStore(provider)), HealthStatus.Degraded, ["backup"]));
+                    $"{prefix}-backup", provider => new BackupHealthCheck(builder.GetStore(provider), storeOptions),
+                    HealthStatus.Degraded, ["backup"]));
             }
         });
         return MemberHealthChecks.Add(checks, prefix, provider => new StoreMember(builder.GetStore(provider)), CreateReadinessCheck);

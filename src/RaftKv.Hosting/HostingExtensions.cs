@@ -168,7 +168,7 @@ public static class HostingExtensions
         if (!isAlreadyRegistered)
         {
             optionsBuilder.Configure<IServiceProvider>((storeOptions, provider) => BindOptions(storeOptions, provider, key))
-                .PostConfigure<IServiceProvider>(TestOptionOverrides.Apply).ValidateOnStart();
+                .PostConfigure(OptionsReader.DropBackupWithBlankFolder).PostConfigure<IServiceProvider>(TestOptionOverrides.Apply).ValidateOnStart();
             services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftKvOptions>, RaftKvOptionsValidator>());
             StoreRegistration registration = new(
                 key,

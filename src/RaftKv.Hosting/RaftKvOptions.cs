@@ -86,6 +86,12 @@ public sealed class RaftKvOptions : StoreOptionsBase
     /// <summary>The checks of the member that was created with these options. Null if the application has supplied its own store.</summary>
     internal Node.Start.NewStoreChecks? NewStoreChecks { get; set; }
 
+    /// <summary>What the member reports once it has opened without the settings for a new store, or null.</summary>
+    internal string? MissingSettingsWarning { get; set; }
+
+    /// <summary>Whether backups have settings, and are off only because their folder is blank.</summary>
+    internal bool LacksBackupFolder { get; set; }
+
     /// <summary>One error message for each configuration value that could not be read.</summary>
     internal List<string> ParseErrors { get; } = [];
 

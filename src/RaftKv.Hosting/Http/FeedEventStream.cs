@@ -3,6 +3,7 @@ using System.Net.ServerSentEvents;
 using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
+using System.Text.Unicode;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
@@ -45,8 +46,10 @@ internal static class FeedEventStream
             if (!next.Key.IsEmpty)
                 json.WriteString("key", next.KeyText);
             json.WriteNumber("revision", next.Revision);
-            if (next.Current is { } pair)
-                json.WriteString("value", pair.LenientValueText);
+            if (next.Current is { } pair && Utf8.IsValid(pair.Value.Span))
+                json.WriteString("value", pair.Value.Span);
+            else if (next.Current is { } binaryPair)
+                json.WriteBase64String("valueBase64", binaryPair.Value.Span);
             json.WriteEndObject();
         }
         return Encoding.UTF8.GetString(buffer.WrittenSpan);

@@ -24,6 +24,10 @@ internal static class MemberDirectorySelector
         options.DataDirectory ??= reservation?.Path;
         KeyValueStoreOptions convertedOptions = converter.CreateOptions(loggerFactory);
         convertedOptions.NewStoreChecks = checks;
+        // Pasting any other directory would leave the member's data behind.
+        options.MissingSettingsWarning = checks.MissingSettings is not null && convertedOptions.DataDirectory is { } directory
+            ? NewStoreRule.DescribeSettings(options, directory)
+            : checks.MissingSettings;
         TMember member = create(convertedOptions);
         if (reservation is not null)
             _ = getCompletion(member).ContinueWith(

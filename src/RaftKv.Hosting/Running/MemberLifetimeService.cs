@@ -115,7 +115,7 @@ internal sealed class MemberLifetimeService(
             try
             {
                 await member.OpenAsync().ConfigureAwait(false);
-                if (options.NewStoreChecks?.MissingSettings is { } missingSettings)
+                if (options.MissingSettingsWarning is { } missingSettings)
                     HostingLog.SettingsMissing(logger, missingSettings);
                 member.LogOpened(logger);
                 return;

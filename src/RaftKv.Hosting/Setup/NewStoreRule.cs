@@ -35,22 +35,32 @@ internal static class NewStoreRule
         bool IsBlank(string name, string? value) => value is null ? options.EmptySettings.Contains(name) : ListSettingReader.IsBlank(value);
     }
 
+    /// <summary>Returns the missing settings, ready to paste, as a clause without a final period.</summary>
+    /// <param name="options">The member's options.</param>
+    /// <param name="directory">The directory to suggest.</param>
+    public static string DescribeSettings(RaftKvOptions options, string directory)
+    {
+        string settings = $"\"DataDirectory\": \"{directory.Replace('\\', '/')}\"{(NamesMembers(options) ? "" : ", \"Voters\": 1")}";
+        return $"outside the Development environment, the settings must say where the data is kept and which members share it. Add "
+            + $"\"{options.SectionPath}\": {{ {settings} }} to appsettings.json. The absolute path must outlast a deployment: use the directory that "
+            + "has the data, or a new one to start empty. "
+            + (NamesMembers(options)
+                ? ""
+                : "Voters=1 confirms a single replica. For several, set Peers instead, and remove Voters when you add Peers. ")
+            + $"To try the application, set DOTNET_ENVIRONMENT=Development. For tests, set {options.SectionPath}:InMemory to true";
+    }
+
+    private static bool NamesMembers(RaftKvOptions options) => options is { PeerSource: not null } or { JoinsExisting: true }
+        || Array.Exists([options.Peers, options.Members, options.JoinThrough], static list => !ListSettingReader.IsBlank(list ?? ""));
+
     private static string? DescribeMissingSettings(RaftKvOptions options, string? applicationName)
     {
         bool isPathAbsolute = Path.IsPathFullyQualified(options.DataDirectory ?? "");
         bool saysWhere = isPathAbsolute || options is { Restore: not null } or { Storage: not null };
-        bool namesMembers = options is { PeerSource: not null } or { JoinsExisting: true }
-            || Array.Exists([options.Peers, options.Members, options.JoinThrough], static list => !ListSettingReader.IsBlank(list ?? ""));
-        if (saysWhere && (namesMembers || options.Voters == 1))
+        if (saysWhere && (NamesMembers(options) || options.Voters == 1))
             return null;
         // The example lies outside the program's folder, which the next release replaces.
-        string directory = isPathAbsolute ? options.DataDirectory! : Path.Join(
-            OperatingSystem.IsWindows() ? "C:/ProgramData" : "/var/lib", applicationName, options.ClusterId ?? "raftkv");
-        string settings = $"\"DataDirectory\": \"{directory.Replace('\\', '/')}\"{(namesMembers ? "" : ", \"Voters\": 1")}";
-        return $"outside the Development environment, the settings must say where the data is kept and which members share it. Add "
-            + $"\"{options.SectionPath}\": {{ {settings} }} to appsettings.json. The absolute path must outlast a deployment: use the directory that "
-            + "has the data, or a new one to start empty. "
-            + (namesMembers ? "" : "Voters=1 confirms a single replica. For several, set Peers instead, and remove Voters when you add Peers. ")
-            + $"To try the application, set DOTNET_ENVIRONMENT=Development. For tests, set {options.SectionPath}:InMemory to true";
+        return DescribeSettings(options, isPathAbsolute ? options.DataDirectory! : Path.Join(
+            OperatingSystem.IsWindows() ? "C:/ProgramData" : "/var/lib", applicationName, options.ClusterId ?? "raftkv"));
     }
 }

@@ -89,6 +89,13 @@ internal static class OptionsReader
             && !ValidKeys.Contains(setting.Key, StringComparer.OrdinalIgnoreCase))
         .Select(setting => DescribeUnknownSetting(setting, optionName)).FirstOrDefault();
 
+    /// <summary>Lets a store with a blank backup folder serve and report that, whichever other backup settings it has.</summary>
+    public static void DropBackupWithBlankFolder(RaftKvOptions options)
+    {
+        if (options.Backup is { Folder: null or "", Target: null } && options.EmptySettings.Contains(BackupFolderKey))
+            (options.Backup, options.LacksBackupFolder) = (null, true);
+    }
+
     private static IEnumerable<string> FindEmptySettings(IConfigurationSection section) =>
         section.GetChildren().Where(static setting => setting.Value == "").Select(static setting => setting.Key);
 

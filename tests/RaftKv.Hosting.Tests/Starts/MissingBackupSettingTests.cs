@@ -11,20 +11,23 @@ public sealed class MissingBackupSettingTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Theory]
-    [InlineData(true, "", HealthStatus.Degraded)]
-    [InlineData(true, "none", HealthStatus.Healthy)]
-    [InlineData(false, "", HealthStatus.Healthy)]
-    public async Task A_blank_folder_degrades_the_backup_check_of_a_store_that_has_saved_backups(bool hasSaved, string folder, HealthStatus status)
+    [InlineData(true, "", null, HealthStatus.Degraded)]
+    [InlineData(true, "", "1s", HealthStatus.Degraded)]
+    [InlineData(true, "none", "1s", HealthStatus.Healthy)]
+    [InlineData(false, "", null, HealthStatus.Healthy)]
+    [InlineData(false, "", "1s", HealthStatus.Degraded)]
+    public async Task A_blank_folder_degrades_the_backup_check_if_backups_were_saved_or_have_other_settings(
+        bool hasSaved, string folder, string? interval, HealthStatus status)
     {
         if (hasSaved)
             await SaveAsync();
 
-        await using TestHost host = await StartAsync(folder);
+        await using TestHost host = await StartAsync(folder, interval);
 
         await host.Store.PutAsync("k", "v");
         HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(TestContext.Current.CancellationToken);
         Assert.Equal(status, report.Entries["raftkv-backup"].Status);
-        Assert.Equal(status == HealthStatus.Healthy, host.Store.BackupStatus is null);
+        Assert.Equal(status == HealthStatus.Healthy || !hasSaved, host.Store.BackupStatus is null);
         Assert.False(Directory.Exists(Path.Combine(_folder.Path, "none")));
     }
 
@@ -42,18 +45,18 @@ public sealed class MissingBackupSettingTests : IDisposable
 
     private async Task SaveAsync()
     {
-        await using TestHost host = await StartAsync("backups");
+        await using TestHost host = await StartAsync("backups", "50ms");
         await host.Store.PutAsync("k", "v");
         await Until.True(() => host.Store.BackupStatus!.LastGood is not null, "a backup is saved");
     }
 
-    private Task<TestHost> StartAsync(string? folder) => TestHost.StartAsync(_folder, builder =>
+    private Task<TestHost> StartAsync(string? folder, string? interval = null) => TestHost.StartAsync(_folder, builder =>
     {
         (builder.Configuration["RaftKv:DataDirectory"], builder.Configuration["RaftKv:Voters"]) = (Path.Combine(_folder.Path, "data"), "1");
         if (folder is not null)
             builder.Configuration["RaftKv:Backup:Folder"] = folder;
-        if (folder is { Length: > 0 })
-            builder.Configuration["RaftKv:Backup:Interval"] = "50ms";
+        if (interval is not null)
+            builder.Configuration["RaftKv:Backup:Interval"] = interval;
         builder.Services.AddHealthChecks().AddRaftKv();
     });
 }

@@ -95,6 +95,20 @@ public sealed class SecondStoreTests : IDisposable
     }
 
     [Fact]
+    public async Task The_warning_of_an_existing_member_suggests_the_directory_that_has_its_data()
+    {
+        await StartAndStopAsync(Development);
+        await using TestHost host = Build("");
+
+        await host.Host.StartAsync();
+
+        await Until.True(() => host.Log.Warnings.Any(static line => line.EventId == SettingsMissing), "the member warns");
+        Assert.Contains(
+            $"\"{Path.Combine(_folder.Path, "data", "raftkv-1").Replace('\\', '/')}\"",
+            Assert.Single(host.Log.Warnings, static line => line.EventId == SettingsMissing).Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Startup_throws_if_the_directory_belongs_to_another_cluster()
     {
         await StartAndStopAsync("RaftKv:DataDirectory=~/store RaftKv:Voters=1");

@@ -40,6 +40,17 @@ public sealed class FeedStreamTests
         Assert.Equal(["progress ", """put {"name":"k/shown"}"""], seen.Distinct());
     }
 
+    [Fact]
+    public async Task A_value_that_is_not_UTF_8_is_sent_as_Base64()
+    {
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        await store.PutAsync("k", new byte[] { 0x08, 0x96, 0x01 });
+
+        FeedEvent put = await store.ReadFeedAsync(KeyRange.All).FirstAsync(static next => next.Current is not null);
+
+        Assert.Equal("""{"key":"k","revision":2,"valueBase64":"CJYB"}""", Hosting.Http.FeedEventStream.ToJson(put));
+    }
+
     [Theory]
     [InlineData("/?prefix=", "a other/1 z")]
     [InlineData("/?prefix=&ownData=true", "a other/1 z")]

@@ -31,6 +31,19 @@ public sealed class AdmissionQueueTests
             : call.Failure is RaftKvException { Error: RaftKvError.Busy, Outcome: WriteOutcome.NotApplied }));
     }
 
+    // The model's members cannot measure their links' queues. Their first windows together would take longer than the timeout.
+    [Theory, InlineData(1000, 8), InlineData(500, 8), InlineData(2000, 10)]
+    public void Members_keep_a_useful_rate_on_a_link_that_has_become_too_narrow_for_their_first_windows(int bytes, int excess)
+    {
+        BottleneckModel model = new() { HasTimeouts = true };
+        for (int member = 0; member < 3; member++)
+            model.Flood(model.AddWriter(isLeader: member == 0), bytes, perSecond: 25, from: 0, until: 60);
+        model.At(3, () => model.BytesPerSecond = 75.0 * bytes / excess);
+        model.Run();
+
+        Assert.InRange(model.Calls.Count(static call => call is { IsUseful: true, StartedAt: >= 30 }) / (30 * 75.0 / excess), 0.5, 1.1);
+    }
+
     [Theory]
     [InlineData(250, 0, 0, 0.2)]
     [InlineData(250, 1, 0, 0.2)]

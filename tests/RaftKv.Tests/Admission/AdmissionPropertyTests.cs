@@ -159,7 +159,7 @@ public sealed class AdmissionPropertyTests
 
     // The writes that were in flight need more than a timeout. Until they have drained, each further write only adds an unknown outcome.
     [Long]
-    [Theory, InlineData(5, 12), InlineData(6, 28), InlineData(7, 32)]
+    [Theory, InlineData(5, 12), InlineData(6, 28), InlineData(7, 32), InlineData(10, 24)]
     public void Writes_succeed_again_after_the_links_have_narrowed_far_below_a_steady_load(int excess, double recoveredAt)
     {
         AdmissionWorld world = new(members: 3);

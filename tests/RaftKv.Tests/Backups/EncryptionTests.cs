@@ -189,18 +189,25 @@ public sealed class EncryptionTests : IAsyncDisposable
     [Theory]
     [InlineData("a secret of 16 characters or more")]
     [InlineData("shop-${BACKUP_ENCRYPTION_KEY_FROM_THE_VAULT}")]
-    public async Task A_guessable_key_decrypts_but_is_refused_for_continuous_backups(string key)
+    public async Task A_guessable_key_decrypts_but_is_refused_for_new_backups(string key)
     {
         Requires.BackupEncryption();
         KeyValueStore store = await _site.OpenAsync(Empty(key));
         await Site.PutAsync(store, "key", "value");
         using MemoryStream single = new();
-        await store.BackupAsync(single);
+        Assert.Equal(RaftKvError.InvalidOptions, (await Assert.ThrowsAsync<RaftKvException>(() => store.BackupAsync(single))).Error);
+        KeyValueStore plainStore = await _site.OpenAsync(Empty(null));
+        await Site.PutAsync(plainStore, "key", "value");
+        using MemoryStream plain = new();
+        await plainStore.BackupAsync(plain);
+        ReadOnlyMemory<byte>[] content = [plain.ToArray()];
+        foreach (ReadOnlyMemory<byte> piece in FileEncryptor.Encrypt(new BackupKey(key), EncryptedBackupFormat.StandaloneBackupName, content))
+            single.Write(piece.Span);
         KeyValueStoreOptions restored = Empty(key);
 
         StoreRecovery.Restore(restored, new MemoryStream(single.ToArray()));
 
-        Assert.Equal(await Site.ContentAsync(store), await Site.ContentAsync(await _site.OpenAsync(restored)));
+        Assert.Equal(await Site.ContentAsync(plainStore), await Site.ContentAsync(await _site.OpenAsync(restored)));
         RaftKvException error = await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync(key, null));
         Assert.StartsWith("BackupEncryptionKey looks like a placeholder", error.Message, StringComparison.Ordinal);
         await Site.SavedAsync(await OpenAsync(New, previous: key));

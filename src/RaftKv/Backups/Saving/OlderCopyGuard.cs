@@ -72,6 +72,7 @@ internal sealed class OlderCopyGuard(BackupSettings settings, MissingBackupFolde
         $"The member does not serve {directory}, because that is an older copy of its data. {settings.Target} has later changes, up to revision "
         + $"{newerFile.Revision} of {BackupFileName.ToDisplayString(newerFile.CapturedAt)}, and nothing was saved there. To return to the newest "
         + $"data, move the directory aside and keep it, and restore the backups with {settings.SettingPrefix}Restore:Folder or raftkv snapshot "
-        + "restore. To keep this copy on purpose, run raftkv force-new-cluster on it, which also keeps fencing tokens from repeating, or set "
+        + "restore. To keep this copy on purpose, run raftkv force-new-cluster on it with a new --cluster-id, which also keeps fencing tokens "
+        + $"from repeating, and set {settings.SettingPrefix}ClusterId to that name. Or set "
         + $"{settings.SettingPrefix}Backup:Folder (raftkv serve: --backup-folder) to an empty folder.");
 }
