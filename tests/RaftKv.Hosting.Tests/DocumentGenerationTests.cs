@@ -17,7 +17,7 @@ public sealed class DocumentGenerationTests
             System.Reflection.Assembly.SetEntryAssembly(System.Reflection.Assembly.Load(
                 System.IO.File.ReadAllBytes(System.IO.Path.Combine(AppContext.BaseDirectory, "..", "tool"))));
         }
-        HostApplicationBuilder builder = Host.CreateApplicationBuilder();
+        HostApplicationBuilder builder = Host.CreateApplicationBuilder(args is ["generate"] ? [] : args);
         builder.AddRaftKv(options => options.RequestTimeout = TimeSpan.FromMinutes(1));
         builder.Services.AddSingleton<Leader>().AddHostedService(provider => provider.GetRequiredService<Leader>());
         using IHost host = builder.Build();
@@ -54,7 +54,7 @@ public sealed class DocumentGenerationTests
         Assert.Equal([projectFile], Directory.GetFileSystemEntries(project));
         Assert.Contains("led: False", printed, StringComparison.Ordinal);
         Assert.DoesNotMatch("InMemory|suspended", printed);
-        Assert.Contains("led: True", await PackageFeed.RunAsync("dotnet", [program], project), StringComparison.Ordinal);
+        Assert.Contains("led: True", await PackageFeed.RunAsync("dotnet", [program, "--environment=Development"], project), StringComparison.Ordinal);
         Assert.NotEmpty(Directory.GetDirectories(project));
     }
 }

@@ -17,6 +17,9 @@ internal static class ReleaseManifest
     /// <summary>The newest release whose members are refused.</summary>
     public static string Refused => Tagged("refused").Single();
 
+    /// <summary>The release that a refused member is upgraded to first.</summary>
+    public static string Bridge => Tagged("bridge").Single();
+
     public static string CommitOf(string version) => Lines.Single(line => line[1] == version)[0];
 
     public static IEnumerable<string> Tagged(string tag) => Lines.Where(line => line.Skip(2).Contains(tag)).Select(static line => line[0]);

@@ -14,7 +14,12 @@ public sealed class UnreachableFilesTests
         KeyValueStoreOptions options = new() { DataDirectory = folder.Path, RequestTimeout = OneMember.RequestTime };
         await using (KeyValueStore store = await KeyValueStore.OpenAsync(options))
             await store.PutAsync("greeting", "hello");
-        string[] files = [.. Directory.GetFiles(folder.Path, "*", SearchOption.AllDirectories).Where(file => new FileInfo(file).Length > 0)];
+        // Only Git reads .gitignore.
+        string[] files =
+        [
+            .. Directory.GetFiles(folder.Path, "*", SearchOption.AllDirectories)
+                .Where(static file => new FileInfo(file) is { Length: > 0, Name: not ".gitignore" }),
+        ];
         Assert.True(files.Length >= 3);
 
         foreach (string file in files)

@@ -58,7 +58,8 @@ public sealed class CounterRolloutTests : IDisposable
         Assert.Equal(2 * millions, await ReadEqualMillionsAsync());
         await StopAsync(0);
         Start(0, oldBuild, isNew: false);
-        Assert.Equal(1, await WaitForExitAsync(0));
+        Assert.NotEqual(0, await WaitForExitAsync(0));
+        Assert.Contains(_log, static line => line.Contains("Install a build that supports 3.2", StringComparison.Ordinal));
     }
 
     public void Dispose()
