@@ -71,6 +71,8 @@ public sealed class MixedObjectTests
 
     internal static LibraryContext LastRelease() => new(Path.GetDirectoryName(Requires.Release())!);
 
+    internal static LibraryContext BridgeRelease() => new(Path.GetDirectoryName(Requires.Release(ReleaseManifest.Bridge))!);
+
     private static Task<Func<string, Task<string>>> StartIn(LibraryContext libraries, string directory, int member, IPEndPoint[] addresses) =>
         libraries.Call<Task<Func<string, Task<string>>>>(typeof(ShopReplica), nameof(ShopReplica.StartAsync), directory, member, addresses, 1);
 

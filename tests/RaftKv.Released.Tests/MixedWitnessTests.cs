@@ -66,14 +66,16 @@ public sealed class MixedWitnessTests
         }
     }
 
-    // The erasure releases the log, so the witness needs a snapshot. Only a witness and a leader of this build can do without the state.
+    // The erasure releases the log, so the witness needs a snapshot. A witness of 0.10 cannot do without the state.
     [Theory, External]
-    [InlineData(true, false)]
-    [InlineData(false, true)]
-    [InlineData(true, true)]
-    public async Task A_witness_that_joins_a_compacted_log_votes_and_keeps_no_data_with_this_build(bool isLeaderReleased, bool isWitnessReleased)
+    [InlineData(true, false, false)]
+    [InlineData(false, true, false)]
+    [InlineData(true, true, false)]
+    [InlineData(false, true, true)]
+    public async Task A_witness_that_joins_a_compacted_log_votes_and_keeps_no_data_with_this_build(
+        bool isLeaderReleased, bool isWitnessReleased, bool isBridgeRelease)
     {
-        LibraryContext libraries = MixedObjectTests.LastRelease();
+        LibraryContext libraries = isBridgeRelease ? MixedObjectTests.BridgeRelease() : MixedObjectTests.LastRelease();
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
         Task<Member> Start(int member, bool isReleased) => isReleased
@@ -95,7 +97,7 @@ public sealed class MixedWitnessTests
             await members[leader]("put with-the-witness");
             members[1 - leader] = await Start(1 - leader, isReleased: !isLeaderReleased);
             await members[1]($"get {Secret}");
-            if (isWitnessReleased)
+            if (isBridgeRelease)
             {
                 await members[1]("expect named");
                 await members[Witness]("stop");

@@ -91,7 +91,7 @@ public sealed class RefusedReleaseTests : IAsyncDisposable
         Assert.Null(await _members[2]("leader"));
 
         await StopAsync(2);
-        await StartListedAsync(new LibraryContext(Path.GetDirectoryName(Requires.Release(ReleaseManifest.Bridge))!), secret, 2);
+        await StartListedAsync(MixedObjectTests.BridgeRelease(), secret, 2);
         await _members[2]("put rolled");
         Assert.Equal("before beside refused rolled", await _members[2]("local keys"));
     }

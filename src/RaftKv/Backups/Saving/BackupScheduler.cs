@@ -415,6 +415,7 @@ internal sealed class BackupScheduler : IDisposable
 
     private async Task CheckTargetAsync(ILocalRaftNode node, StoreReader reader, BackupJob job)
     {
+        TraceSuppressor.Suppress();
         _missingFolderPolicy.CreateFolderIfNew(node.RootDirectory);
         await _olderCopyGuard.CheckAsync(node, reader, job).InPlace();
     }
