@@ -198,7 +198,11 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         if (errors.Length > 0)
             throw new RaftKvException(errors, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         KeyValueStateMachine machine = new(KeyValueStateMachine.CreateMvccOptions(options));
-        LazyRaftNode node = new(options, machine, opensOnDemand);
+        LazyRaftNode node = new(options, machine, opensOnDemand)
+        {
+            CreateBackupCheck = token => EarlierBackupDetector.CreateCheck(options, TimeProvider.System, token),
+            ChecksBackupFolder = EarlierBackupDetector.ChecksFolder(options),
+        };
         return new KeyValueStore(new StoreComponents(node, machine, options) { WritesCheckpointOnClose = true }, options);
     }
 

@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.ExceptionServices;
 using System.Security.Cryptography;
-using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
@@ -65,6 +64,12 @@ internal sealed class LazyRaftNode : IStoreNode
 
     /// <summary>Called when <see cref="OpenAsync"/> has opened the node, before waiting requests continue.</summary>
     public Action? OnOpened { get; set; }
+
+    /// <summary>Creates the check that objects to a new cluster beside earlier backups, if there is one.</summary>
+    public Func<CancellationToken, Func<string?>?>? CreateBackupCheck { get; init; }
+
+    /// <summary>Whether that check reads a folder, which may differ between members.</summary>
+    public bool ChecksBackupFolder { get; init; }
 
     /// <summary>Called when the node has replayed its log, before it is open. An exception refuses the start.</summary>
     public Func<ILocalRaftNode, CancellationToken, Task>? CheckBeforeOpening { get; set; }
@@ -289,11 +294,11 @@ internal sealed class LazyRaftNode : IStoreNode
     {
         RaftNodeOptions nodeOptions = ForcedClusterStore.CreateNodeOptions(_options);
         Func<string?>? hostCheck = nodeOptions.NewStoreChecks.FindBootstrapObjection;
-        Func<string?>? backupCheck = EarlierBackupDetector.CreateCheck(_options, TimeProvider.System, cancellationToken);
+        Func<string?>? backupCheck = CreateBackupCheck?.Invoke(cancellationToken);
         nodeOptions.NewStoreChecks = nodeOptions.NewStoreChecks with
         {
             FindBootstrapObjection = backupCheck is null ? hostCheck : () => hostCheck?.Invoke() ?? backupCheck(),
-            DiffersBetweenMembers = EarlierBackupDetector.ChecksFolder(_options),
+            DiffersBetweenMembers = ChecksBackupFolder,
             RestoresBackup = _options.Restore is not null,
             FirstLeader = _options is { HasHistoryOption: false, Restore: null } ? _firstLeader : null,
         };

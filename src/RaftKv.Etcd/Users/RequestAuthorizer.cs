@@ -2,7 +2,6 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Elections;
-using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Wire;
 using RaftKv.Etcd.Wire.Concurrency;
 using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;

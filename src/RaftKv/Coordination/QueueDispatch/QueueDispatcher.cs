@@ -106,7 +106,7 @@ internal abstract class QueueDispatcher
             {
                 pause = await RunRoundAsync().InPlace();
             }
-            catch (InvalidRequestException error) when (QueueItemClaimer.IsTooLarge(error) && _claimBatchSizeMax > 1)
+            catch (InvalidRequestException error) when (OperationBatcher.IsTooLarge(error) && _claimBatchSizeMax > 1)
             {
                 // The store has lower limits than the defaults.
                 _claimBatchSizeMax /= 2;

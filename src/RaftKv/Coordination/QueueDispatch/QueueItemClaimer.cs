@@ -29,8 +29,6 @@ internal sealed class QueueItemClaimer(
     /// <summary>Whether the store has rejected a claim with completions as too large. All later completions go alone.</summary>
     public bool ExceedsLimitsIfMerged { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
-    public static bool IsTooLarge(InvalidRequestException error) => error.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge;
-
     public async ValueTask ReserveLeasesAsync(int consumerCount, TimeSpan timeToLive)
     {
         if (_spareLeases.Exists(
@@ -98,7 +96,7 @@ internal sealed class QueueItemClaimer(
             isApplied = true;
             outcomes = result is null ? await RecoverClaimOutcomesAsync(items, consumerCount).InPlace() : ClaimOutcomesOf(result, consumerCount);
         }
-        catch (InvalidRequestException error) when (completions.Length > 0 && IsTooLarge(error))
+        catch (InvalidRequestException error) when (completions.Length > 0 && OperationBatcher.IsTooLarge(error))
         {
             // The claim alone may fit, so the batches keep their size.
             ExceedsLimitsIfMerged = true;

@@ -8,6 +8,8 @@ internal sealed class OperationBatcher(IKeyValueStore store)
     // This leaves room for nested operations within the default limit.
     private int _batchSize = 112;
 
+    public static bool IsTooLarge(InvalidRequestException error) => error.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge;
+
     public async ValueTask<List<RangeResult>> ReadAsync(IEnumerable<Operation> reads, CancellationToken cancellationToken)
     {
         List<RangeResult> results = [];
@@ -35,7 +37,7 @@ internal sealed class OperationBatcher(IKeyValueStore store)
                 await send(batch).InPlace();
                 start += batch.Length;
             }
-            catch (InvalidRequestException error) when (QueueItemClaimer.IsTooLarge(error) && batch.Length > 1)
+            catch (InvalidRequestException error) when (IsTooLarge(error) && batch.Length > 1)
             {
                 _batchSize = batch.Length / 2;
             }

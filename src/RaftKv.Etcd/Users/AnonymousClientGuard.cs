@@ -2,9 +2,8 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Listening;
-using RaftKv.Etcd.Users;
 
-namespace RaftKv.Etcd.Gateway;
+namespace RaftKv.Etcd.Users;
 
 /// <summary>Decides which calls are denied while authentication is disabled.</summary>
 internal sealed class AnonymousClientGuard(AuthStore authStore, IOptions<EtcdApiOptions> options)
