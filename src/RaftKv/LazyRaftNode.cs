@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.ExceptionServices;
 using System.Security.Cryptography;
+using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Housekeeping;
 using RaftKv.Node;

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Listening;
 
 namespace RaftKv.Etcd.Users;

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Users;

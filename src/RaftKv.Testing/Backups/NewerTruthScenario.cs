@@ -2,7 +2,7 @@ using RaftKv.Backups;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Testing.Network;
-using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.Recovery;
 using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Backups;
@@ -40,7 +40,7 @@ internal static class NewerTruthScenario
         SimulatedCluster cluster = new(new SimulatedClusterOptions
         {
             Seed = random.NextUInt64(),
-            Formats = SimulatedBuildCatalog.SupportedFormatsOf(SimulatedBuildCatalog.LastBuild, 1, SimulatedBuildCatalog.KeyValueFormatMax),
+            Formats = ForcedSimulatedCluster.Formats,
             OpenMachine = static (_, _) => new HashChainStateMachine(static (_, _) => { }),
             Peers = peers,
             Voters = peers.Voters,
@@ -94,7 +94,7 @@ internal static class NewerTruthScenario
         {
             Seed = random.NextUInt64(),
             Members = members,
-            Formats = SimulatedBuildCatalog.SupportedFormatsOf(SimulatedBuildCatalog.LastBuild, 1, SimulatedBuildCatalog.KeyValueFormatMax),
+            Formats = ForcedSimulatedCluster.Formats,
             OpenMachine = static (_, _) => new HashChainStateMachine(static (_, _) => { }),
             NewStoreChecksOf = member => new NewStoreChecks
             {
