@@ -200,6 +200,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         KeyValueStateMachine machine = new(KeyValueStateMachine.CreateMvccOptions(options));
         LazyRaftNode node = new(options, machine, opensOnDemand)
         {
+            ToNodeOptions = static copy => ForcedClusterStore.CreateNodeOptions(copy),
             CreateBackupCheck = token => EarlierBackupDetector.CreateCheck(options, TimeProvider.System, token),
             ChecksBackupFolder = EarlierBackupDetector.ChecksFolder(options),
         };

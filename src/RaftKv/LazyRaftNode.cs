@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.ExceptionServices;
 using System.Security.Cryptography;
-using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
@@ -65,6 +64,9 @@ internal sealed class LazyRaftNode : IStoreNode
 
     /// <summary>Called when <see cref="OpenAsync"/> has opened the node, before waiting requests continue.</summary>
     public Action? OnOpened { get; set; }
+
+    /// <summary>Converts the options for each attempt to open.</summary>
+    public Func<KeyValueStoreOptions, RaftNodeOptions> ToNodeOptions { get; init; } = static options => options.ToNodeOptions();
 
     /// <summary>Creates the check that objects to a new cluster beside earlier backups, if there is one.</summary>
     public Func<CancellationToken, Func<string?>?>? CreateBackupCheck { get; init; }
@@ -293,7 +295,7 @@ internal sealed class LazyRaftNode : IStoreNode
 
     private RaftNodeOptions CreateNodeOptions(CancellationToken cancellationToken)
     {
-        RaftNodeOptions nodeOptions = ForcedClusterStore.CreateNodeOptions(_options);
+        RaftNodeOptions nodeOptions = ToNodeOptions(_options);
         Func<string?>? hostCheck = nodeOptions.NewStoreChecks.FindBootstrapObjection;
         Func<string?>? backupCheck = CreateBackupCheck?.Invoke(cancellationToken);
         nodeOptions.NewStoreChecks = nodeOptions.NewStoreChecks with

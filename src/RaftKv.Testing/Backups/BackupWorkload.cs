@@ -160,14 +160,15 @@ internal sealed class BackupWorkload
 
     /// <summary>Throws if the Restore property is violated.</summary>
     /// <param name="checkRestored">Further checks of the restored store.</param>
-    public void VerifyRestoreProperty(Func<KeyValueStore, Task> checkRestored)
+    /// <param name="runLastScenario">A further scenario that starts from the backups.</param>
+    public void VerifyRestoreProperty(Func<KeyValueStore, Task> checkRestored, Action<SimulatedBackupTarget, SplittableRandom> runLastScenario)
     {
         if (!_workload.HasAnyMemberEverDiverged && Environment.Ledger.RevisionErasedBeforeBackup is { } revision)
             throw new SimulationException($"Restore: an erasure compacted revision {revision} before it was backed up.");
         new RestoreChecker(Environment, _random).CheckAll(sampleCount: 4);
         using DisasterRecoveryScenario scenario = new(Environment, _random, _areObjectsIntact);
         scenario.Run(checkRestored);
-        NewerTruthScenario.Run(Environment.Target, _random.Fork("newer truth"));
+        runLastScenario(Environment.Target, _random.Fork("newer truth"));
     }
 
     private void ScheduleFaultEnd(string millis, Action endFault)

@@ -218,7 +218,7 @@ internal sealed class KeyValueWorkload : Workload
         Cluster.ActiveCheckers.UnionWith(standardCheckers.Concat(extraCheckers).Where(HasSubjectOf).Select(static checker => checker.GetType()));
         if (violations.Count + historyViolations.Count > 0)
             return [.. violations, .. historyViolations];
-        _backupWorkload?.VerifyRestoreProperty(CheckRestoredAsync);
+        _backupWorkload?.VerifyRestoreProperty(CheckRestoredAsync, NewerTruthScenario.Run);
         long lastRevision = TrustedMembers().Select(static node => MachineOf(node).Store.Revision).Append(_highestSeenRevision).Max();
         SplittableRandom recoveryRandom = Cluster.Random.Fork("forced clusters");
         _survivors.ForEach(survivor => ForcedClusterChecker.Verify(survivor, lastRevision, recoveryRandom, CheckRestoredAsync));

@@ -1,11 +1,11 @@
 using RaftKv.Backups;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
+using RaftKv.Testing.Backups;
 using RaftKv.Testing.Network;
-using RaftKv.Testing.Recovery;
 using RaftKv.Testing.World;
 
-namespace RaftKv.Testing.Backups;
+namespace RaftKv.Testing.Recovery;
 
 /// <summary>
 /// Simulates recoveries that would put a second cluster beside newer data. A random scenario with backups may end with one, because its own checks
