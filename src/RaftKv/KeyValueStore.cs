@@ -198,12 +198,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         if (errors.Length > 0)
             throw new RaftKvException(errors, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         KeyValueStateMachine machine = new(KeyValueStateMachine.CreateMvccOptions(options));
-        LazyRaftNode node = new(options, machine, opensOnDemand)
-        {
-            ToNodeOptions = static copy => ForcedClusterStore.CreateNodeOptions(copy),
-            CreateBackupCheck = token => EarlierBackupDetector.CreateCheck(options, TimeProvider.System, token),
-            ChecksBackupFolder = EarlierBackupDetector.ChecksFolder(options),
-        };
+        LazyRaftNode node = new(options, machine, opensOnDemand);
         return new KeyValueStore(new StoreComponents(node, machine, options) { WritesCheckpointOnClose = true }, options);
     }
 

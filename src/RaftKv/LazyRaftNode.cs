@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.ExceptionServices;
 using System.Security.Cryptography;
+using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
@@ -64,15 +65,6 @@ internal sealed class LazyRaftNode : IStoreNode
 
     /// <summary>Called when <see cref="OpenAsync"/> has opened the node, before waiting requests continue.</summary>
     public Action? OnOpened { get; set; }
-
-    /// <summary>Converts the options for each attempt to open.</summary>
-    public Func<KeyValueStoreOptions, RaftNodeOptions> ToNodeOptions { get; init; } = static options => options.ToNodeOptions();
-
-    /// <summary>Creates the check that objects to a new cluster beside earlier backups, if there is one.</summary>
-    public Func<CancellationToken, Func<string?>?>? CreateBackupCheck { get; init; }
-
-    /// <summary>Whether that check reads a folder, which may differ between members.</summary>
-    public bool ChecksBackupFolder { get; init; }
 
     /// <summary>Called when the node has replayed its log, before it is open. An exception refuses the start.</summary>
     public Func<ILocalRaftNode, CancellationToken, Task>? CheckBeforeOpening { get; set; }
@@ -295,13 +287,13 @@ internal sealed class LazyRaftNode : IStoreNode
 
     private RaftNodeOptions CreateNodeOptions(CancellationToken cancellationToken)
     {
-        RaftNodeOptions nodeOptions = ToNodeOptions(_options);
+        RaftNodeOptions nodeOptions = ForcedClusterStore.CreateNodeOptions(_options);
         Func<string?>? hostCheck = nodeOptions.NewStoreChecks.FindBootstrapObjection;
-        Func<string?>? backupCheck = CreateBackupCheck?.Invoke(cancellationToken);
+        Func<string?>? backupCheck = EarlierBackupDetector.CreateCheck(_options, TimeProvider.System, cancellationToken);
         nodeOptions.NewStoreChecks = nodeOptions.NewStoreChecks with
         {
             FindBootstrapObjection = backupCheck is null ? hostCheck : () => hostCheck?.Invoke() ?? backupCheck(),
-            DiffersBetweenMembers = ChecksBackupFolder,
+            DiffersBetweenMembers = EarlierBackupDetector.ChecksFolder(_options),
             RestoresBackup = _options.Restore is not null,
             FirstLeader = _options is { HasHistoryOption: false, Restore: null } ? _firstLeader : null,
         };

@@ -8,6 +8,9 @@ internal interface IStoreNode : IRaftNode
 {
     bool IsOpen { get; }
 
+    /// <summary>The running member, or null if it is not open or not local.</summary>
+    ILocalRaftNode? ConcreteNode { get; }
+
     CallTimeout CallTimeout { get; }
 
     /// <summary>Waits until the member is open, at most for the request timeout.</summary>

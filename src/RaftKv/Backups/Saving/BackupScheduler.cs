@@ -31,7 +31,7 @@ internal sealed class BackupScheduler : IDisposable
     // How long a start waits for the target. If that is too short, the first round repeats the checks.
     private static readonly TimeSpan StartCheckTimeMax = TimeSpan.FromSeconds(3);
 
-    private readonly LazyRaftNode _node;
+    private readonly IStoreNode _node;
     private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
     private readonly BackupSettings _settings;
@@ -61,7 +61,7 @@ internal sealed class BackupScheduler : IDisposable
     // The last gap of an earlier writer. A writer lasts only for one term.
     private volatile string? _earlierGap;
 
-    public BackupScheduler(LazyRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
+    public BackupScheduler(IStoreNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
     {
         (_node, _machine, _reader, _settings, _lastObservedSuccess) = (node, machine, reader, settings, (null, settings.MonotonicTimestamp));
         _jobRunner = new BlockingJobRunner(node.Time);
