@@ -5,7 +5,7 @@ using static RaftKv.Tests.JsonTests;
 
 namespace RaftKv.Tests;
 
-/// <summary>Source: docs/using/transactions.md, JSON values, and docs/using/recipes.md, paging.</summary>
+/// <summary>Source: docs/using/json.md, and docs/using/recipes.md, paging.</summary>
 public sealed class EverydayCallTests
 {
     private static readonly KeyRange Orders = KeyRange.Prefix("orders/");
