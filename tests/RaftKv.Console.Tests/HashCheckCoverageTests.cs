@@ -2,7 +2,7 @@ using RaftKv.Diagnostics;
 
 namespace RaftKv.WebConsole.Tests;
 
-/// <summary>Source: docs/operating/doctor.md, "What can fail", and docs/reference/doctor.md, "Hashes".</summary>
+/// <summary>Source: docs/operating/doctor.md, "Hashes".</summary>
 public sealed class HashCheckCoverageTests
 {
     [Fact]
