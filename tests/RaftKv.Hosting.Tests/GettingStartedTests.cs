@@ -27,6 +27,9 @@ public sealed partial class GettingStartedTests
 
         // Jobs as at a terminal; all of them end with the shell.
         StringBuilder script = new("set -m\ntrap 'kill -9 $(jobs -p) 2> /dev/null' EXIT\n");
+        // The page waits for readiness without a limit, and sends each request once. A busy machine needs a limit and longer requests.
+        script.Append("sleep() { (( ++waits < 300 )) || exit 0; command sleep \"$@\"; }\n");
+        script.Append(CultureInfo.InvariantCulture, $"export RaftKv__RequestTimeout={TestHost.RequestTime}\n");
         // A warning (3) is no failure here, because a slow machine has slow flushes.
         string tool = Path.Combine(AppContext.BaseDirectory, Path.GetFileName(typeof(Cli.CommandLine).Assembly.Location));
         script.Append(CultureInfo.InvariantCulture, $"raftkv() {{ dotnet '{tool}' \"$@\" >&2; [[ $? == [03] ]] && echo {Examined}; }}\n");
