@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: docs/reference/nodes.md, "Run many groups in one process".</summary>
+/// <summary>Source: docs/using/sharding.md, "Start or join a group".</summary>
 public sealed class GroupStartTests
 {
     private static readonly GroupId Group = new(1);

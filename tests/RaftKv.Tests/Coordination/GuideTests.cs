@@ -37,7 +37,7 @@ public sealed partial class GuideTests
     private static readonly string[] Pages =
     [
         "docs/concepts.md", "docs/using/coordination.md", "docs/using/primitives.md", "docs/using/transactions.md", "docs/using/recipes.md",
-        "docs/using/storage.md", "docs/using/mvcc-store.md", "docs/reference/coordination.md", "docs/reference/storage.md",
+        "docs/using/storage.md", "docs/using/mvcc-store.md", "docs/reference/coordination.md",
     ];
 
     private static readonly PortableExecutableReference[] Platform =
