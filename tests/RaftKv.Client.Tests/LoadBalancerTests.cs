@@ -5,7 +5,7 @@ using RaftKv.Watch;
 
 namespace RaftKv.Client.Tests;
 
-/// <summary>Source: docs/reference/client.md, "Connect through one address". The client's member fails, and its connection stays open.</summary>
+/// <summary>Source: docs/using/client.md, "Connect through one address". The client's member fails, and its connection stays open.</summary>
 [Long]
 public sealed class LoadBalancerTests(ITestOutputHelper output)
 {

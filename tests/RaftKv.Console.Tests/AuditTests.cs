@@ -9,7 +9,7 @@ using RaftKv.Hosting;
 
 namespace RaftKv.WebConsole.Tests;
 
-/// <summary>Source: docs/reference/security.md, "Audit trail".</summary>
+/// <summary>Source: docs/operating/security.md, "Audit trail".</summary>
 public sealed class AuditTests : IDisposable
 {
     private static readonly (string, string) Alice = (ConsoleHost.OperatorHeader, "alice");

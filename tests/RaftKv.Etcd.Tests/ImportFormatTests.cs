@@ -3,7 +3,7 @@ using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 
-/// <summary>Source: docs/reference/tool.md, "Import keys". The exports of other programs, and our own after a filter.</summary>
+/// <summary>Source: docs/operating/tool.md, "Import keys". The exports of other programs, and our own after a filter.</summary>
 public sealed class ImportFormatTests
 {
     private const string Entry = """{"key":"a","value":"1 \uFFFD","createRevision":2,"modRevision":2,"version":1}""";

@@ -7,7 +7,7 @@ using RaftKv.Etcd.Wire.Concurrency;
 
 namespace RaftKv.Etcd.Tests;
 
-/// <summary>A caller of <c>Lock</c> or <c>Campaign</c> that loses its key while it waits. Source: docs/reference/etcd.md.</summary>
+/// <summary>A caller of <c>Lock</c> or <c>Campaign</c> that loses its key while it waits. Source: docs/operating/etcd.md.</summary>
 public sealed class WaiterTests
 {
     public enum Loss

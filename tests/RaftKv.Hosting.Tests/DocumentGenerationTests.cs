@@ -2,7 +2,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Source: docs/reference/hosting.md. To write an OpenAPI document, a tool runs the application under another entry assembly.</summary>
+/// <summary>Source: docs/using/hosting.md. To write an OpenAPI document, a tool runs the application under another entry assembly.</summary>
 [Long]
 public sealed class DocumentGenerationTests
 {

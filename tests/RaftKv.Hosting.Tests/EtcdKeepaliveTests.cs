@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Source: docs/reference/etcd.md, "Ports and probes".</summary>
+/// <summary>Source: docs/operating/etcd.md, "Ports and probes".</summary>
 public sealed class EtcdKeepaliveTests
 {
     private const int LinuxUserTimeoutOption = 18;

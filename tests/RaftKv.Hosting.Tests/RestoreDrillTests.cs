@@ -2,7 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>A drill that has production's backup folder and ClusterId. Source: docs/reference/restoring.md.</summary>
+/// <summary>A drill that has production's backup folder and ClusterId. Source: docs/operating/restoring.md.</summary>
 public sealed class RestoreDrillTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();

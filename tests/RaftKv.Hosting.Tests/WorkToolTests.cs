@@ -12,7 +12,7 @@ using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Source: docs/reference/tool.md, with <c>raftkv</c>.</summary>
+/// <summary>Source: docs/operating/tool.md, with <c>raftkv</c>.</summary>
 [Long]
 public sealed class WorkToolTests
 {

@@ -8,7 +8,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
 
-/// <summary>Source: docs/reference/membership.md, "Add a witness".</summary>
+/// <summary>Source: docs/operating/operations.md, "Add a witness".</summary>
 public sealed class WitnessDataTests
 {
     private const long Second = 1_000_000;

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace RaftKv.Hosting.Running;
 
-/// <summary>How an attempt has ended. The manual has the rules, in a table of docs/reference/queues.md.</summary>
+/// <summary>How an attempt has ended. The manual has the rules, in a table of docs/using/queues.md.</summary>
 /// <param name="Failure">Null if the work is completed.</param>
 /// <param name="Counts">Whether the failure is the work's own. Otherwise the attempt was interrupted, and must leave no trace.</param>
 /// <param name="Reason">The text to store for a failure that counts.</param>

@@ -8,7 +8,7 @@ using RaftKv.Hosting;
 
 namespace RaftKv.Client.Tests.Values;
 
-/// <summary>Source: docs/reference/json.md, names in another casing.</summary>
+/// <summary>Source: docs/using/json.md, names in another casing.</summary>
 public sealed class CasingTests(Homes homes)
 {
     private const string CamelCase = """{"item":"tea","cents":450,"colour":"green"}""";

@@ -5,7 +5,7 @@ using RaftKv.Coordination;
 
 namespace RaftKv.Client.Tests.Values;
 
-/// <summary>Source: docs/reference/json.md, values that are refused.</summary>
+/// <summary>Source: docs/using/json.md, values that are refused.</summary>
 public sealed class LossTests(Homes homes)
 {
     private static LossJson Json => LossJson.Default;

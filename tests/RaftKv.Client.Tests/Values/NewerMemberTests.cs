@@ -5,7 +5,7 @@ using RaftKv.Client.Tests.Support;
 
 namespace RaftKv.Client.Tests.Values;
 
-/// <summary>Source: docs/reference/json.md, members that the type does not know. JSON is written with single quotes here.</summary>
+/// <summary>Source: docs/using/json.md, members that the type does not know. JSON is written with single quotes here.</summary>
 public sealed class NewerMemberTests(Homes homes)
 {
     private const string Lines = "{'Name':'a','Lines':[{'Sku':'x','Count':1,'New':1},{'Sku':'y','Count':1,'New':2}]}";

@@ -9,7 +9,7 @@ using RaftKv.Coordination;
 
 namespace RaftKv.Client.Tests.Values;
 
-/// <summary>Source: docs/reference/json.md, values that are refused.</summary>
+/// <summary>Source: docs/using/json.md, values that are refused.</summary>
 public sealed partial class ReadBackTests(Homes homes)
 {
     public static MatrixTheoryData<string, bool> Rows => new(ReadBackRows.With(JsonSerializerOptions.Default).Keys, [false, true]);

@@ -6,7 +6,7 @@ using RaftKv.Coordination;
 
 namespace RaftKv.Client.Tests.Values;
 
-/// <summary>Source: docs/reference/json.md, unions. JSON is written with single quotes here.</summary>
+/// <summary>Source: docs/using/json.md, unions. JSON is written with single quotes here.</summary>
 public sealed partial class UnionTests(Homes homes)
 {
     private static Types Json => Types.Default;

@@ -6,7 +6,7 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Etcd.Tests.Security;
 
-/// <summary>Source: docs/reference/security.md, "Audit trail".</summary>
+/// <summary>Source: docs/operating/security.md, "Audit trail".</summary>
 public sealed class AuditTests
 {
     private static readonly string Account = $"{Environment.UserName}@{Environment.MachineName}";

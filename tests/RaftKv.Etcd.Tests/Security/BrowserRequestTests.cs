@@ -4,7 +4,7 @@ using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Security;
 
-/// <summary>Source: docs/reference/security.md, "Requests from browsers".</summary>
+/// <summary>Source: docs/operating/security.md, "Requests from browsers".</summary>
 public sealed class BrowserRequestTests
 {
     private const string Put = """{"key":"YQ=="}""";

@@ -2,7 +2,7 @@ using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Security;
 
-/// <summary>Source: docs/reference/security.md, "TLS in the server". The CA file has an intermediate without its root.</summary>
+/// <summary>Source: docs/operating/security.md, "TLS in the server". The CA file has an intermediate without its root.</summary>
 [Long]
 public sealed class IntermediateAuthorityTests : IDisposable
 {

@@ -16,7 +16,7 @@ using RaftKv.Hosting;
 
 namespace RaftKv.Etcd.Tests.Security;
 
-/// <summary>Source: docs/reference/security.md, "Anonymous clients".</summary>
+/// <summary>Source: docs/operating/security.md, "Anonymous clients".</summary>
 public sealed class PublicAddressTests
 {
     private const string Put = """{"key":"YQ=="}""";

@@ -11,7 +11,7 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Etcd.Tests.Security;
 
-/// <summary>Source: docs/reference/security.md, "Withdraw access".</summary>
+/// <summary>Source: docs/operating/security.md, "Withdraw access".</summary>
 public sealed class WithdrawalTests
 {
     private static readonly string Watch = $$$"""{"create_request":{"key":"{{{Seat.Base64("app/1")}}}"}}""";

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Hosting.Tests.Erasure;
 
-/// <summary>Source: docs/reference/erasure.md, "Members that have left".</summary>
+/// <summary>Source: docs/operating/erasure.md, "Members that have left".</summary>
 public sealed class FormerMemberTests
 {
     [Long]

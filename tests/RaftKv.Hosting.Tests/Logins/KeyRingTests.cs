@@ -10,7 +10,7 @@ using RaftKv.Hosting.Protection;
 
 namespace RaftKv.Hosting.Tests.Logins;
 
-/// <summary>Source: docs/reference/hosting.md, "Requests before the data protection keys are loaded".</summary>
+/// <summary>Source: docs/using/hosting.md, "Requests before the data protection keys are loaded".</summary>
 [Long]
 public sealed class KeyRingTests
 {

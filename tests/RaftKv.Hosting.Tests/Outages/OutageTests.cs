@@ -7,7 +7,7 @@ using static RaftKv.Hosting.Tests.Outages.LongRunningWork;
 
 namespace RaftKv.Hosting.Tests.Outages;
 
-/// <summary>Source: docs/reference/coordination.md, "During an outage". The application uses the first of three members.</summary>
+/// <summary>Source: docs/using/coordination.md, "During an outage". The application uses the first of three members.</summary>
 [Long]
 public sealed class OutageTests : IAsyncDisposable
 {

@@ -8,7 +8,7 @@ using static RaftKv.Hosting.Tests.Queues.QueueReplicas;
 
 namespace RaftKv.Hosting.Tests.Queues;
 
-/// <summary>Source: docs/reference/queues.md, "Which endings count as an attempt". In virtual time.</summary>
+/// <summary>Source: docs/using/queues.md, "Which endings count as an attempt". In virtual time.</summary>
 public sealed class AttemptOutcomeTests
 {
     [Theory]

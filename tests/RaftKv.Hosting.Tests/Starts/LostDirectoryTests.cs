@@ -4,7 +4,7 @@ using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Hosting.Tests.Starts;
 
-/// <summary>Members without data whose backup target has some. Source: docs/reference/backups.md, "A new cluster needs an empty target".</summary>
+/// <summary>Members without data whose backup target has some. Source: docs/operating/backups.md, "A new cluster needs an empty target".</summary>
 public sealed class LostDirectoryTests : IAsyncDisposable
 {
     private readonly TemporaryFolder _folder = new();

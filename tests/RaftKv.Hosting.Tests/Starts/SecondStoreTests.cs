@@ -9,7 +9,7 @@ using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Hosting.Tests.Starts;
 
-/// <summary>Settings that would create a second, empty store. Source: docs/reference/hosting.md, "When a new store is refused".</summary>
+/// <summary>Settings that would create a second, empty store. Source: docs/using/hosting.md, "When a new store is refused".</summary>
 public sealed class SecondStoreTests : IDisposable
 {
     private const string Development = "environment=Development";

@@ -10,7 +10,7 @@ using RaftKv.Integrations.Tests.Support;
 
 namespace RaftKv.Integrations.Tests.Caching;
 
-/// <summary>Gives the same calls to Microsoft's HybridCache and to ours. Each difference here is listed in docs/reference/integrations.md.</summary>
+/// <summary>Gives the same calls to Microsoft's HybridCache and to ours. Each difference here is listed in docs/using/integrations.md.</summary>
 public abstract class HybridCacheComparisonTests(bool isOurs) : IAsyncLifetime
 {
     private static readonly TimeSpan Brief = TimeSpan.FromMilliseconds(30);

@@ -3,7 +3,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Persistence;
 
-/// <summary>Source: docs/reference/log-stores.md. Each procedure is interrupted at each file, and the member starts with both settings.</summary>
+/// <summary>Source: docs/using/log-stores.md. Each procedure is interrupted at each file, and the member starts with both settings.</summary>
 public sealed class InterruptedMoveTests : IDisposable
 {
     private const int Keys = 40;

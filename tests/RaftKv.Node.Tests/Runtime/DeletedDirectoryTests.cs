@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: docs/reference/disks.md, "Deleted files".</summary>
+/// <summary>Source: docs/operating/troubleshooting.md, "Deleted files".</summary>
 public sealed class DeletedDirectoryTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();

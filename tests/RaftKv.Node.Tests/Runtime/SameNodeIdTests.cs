@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: docs/reference/membership.md: settings are copied, and two processes use the same member ID.</summary>
+/// <summary>Source: docs/operating/operations.md: settings are copied, and two processes use the same member ID.</summary>
 public sealed class SameNodeIdTests
 {
     private const int SameNodeId = 26;

@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: docs/reference/security.md, "Signatures and usages". Members, the server and the client share this check.</summary>
+/// <summary>Source: docs/operating/security.md, "Signatures and usages". Members, the server and the client share this check.</summary>
 public sealed class CertificateRuleTests
 {
     [Theory]

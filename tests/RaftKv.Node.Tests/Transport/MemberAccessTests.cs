@@ -6,7 +6,7 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="MemberAccessValidator"/>; docs/reference/security.md, "Credentials of members".</summary>
+/// <summary>Source: <see cref="MemberAccessValidator"/>; docs/operating/security.md, "Credentials of members".</summary>
 public sealed class MemberAccessTests
 {
     private const int OpenAccessEvent = 28;

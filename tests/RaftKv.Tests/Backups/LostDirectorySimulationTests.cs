@@ -2,7 +2,7 @@ using RaftKv.Testing.Recovery;
 
 namespace RaftKv.Tests.Backups;
 
-/// <summary>Source: docs/reference/backups.md, "A new cluster needs an empty target".</summary>
+/// <summary>Source: docs/operating/backups.md, "A new cluster needs an empty target".</summary>
 public sealed class LostDirectorySimulationTests
 {
     [Fact]

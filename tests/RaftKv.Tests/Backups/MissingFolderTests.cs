@@ -6,7 +6,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Tests.Backups;
 
-/// <summary>A real backup folder that disappears under a simulated cluster. Source: docs/reference/backups.md.</summary>
+/// <summary>A real backup folder that disappears under a simulated cluster. Source: docs/operating/backups.md.</summary>
 public sealed class MissingFolderTests : IDisposable
 {
     private readonly TemporaryFolder _root = new();

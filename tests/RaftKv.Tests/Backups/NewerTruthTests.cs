@@ -3,7 +3,7 @@ using RaftKv.Tests.Peers;
 
 namespace RaftKv.Tests.Backups;
 
-/// <summary>A member that can know of newer data does not serve its own. Source: docs/reference/backups.md and restoring.md.</summary>
+/// <summary>A member that can know of newer data does not serve its own. Source: docs/operating/backups.md and restoring.md.</summary>
 public sealed class NewerTruthTests
 {
     [Long]

@@ -4,7 +4,7 @@ using static RaftKv.Tests.Coordination.PartitionFleet;
 
 namespace RaftKv.Tests.Coordination;
 
-/// <summary>Source: docs/reference/partitions.md, "What partitions cost".</summary>
+/// <summary>Source: docs/using/partitions.md, "What partitions cost".</summary>
 public sealed class BulkReleaseTests
 {
     [Theory]

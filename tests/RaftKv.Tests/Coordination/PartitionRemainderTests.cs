@@ -4,7 +4,7 @@ using static RaftKv.Tests.Coordination.PartitionFleet;
 
 namespace RaftKv.Tests.Coordination;
 
-/// <summary>Source: docs/reference/partitions.md, "When partitions move".</summary>
+/// <summary>Source: docs/using/partitions.md, "When partitions move".</summary>
 public sealed class PartitionRemainderTests
 {
     [Fact]

@@ -6,7 +6,7 @@ using static RaftKv.Tests.Coordination.PartitionFleet;
 
 namespace RaftKv.Tests.Coordination;
 
-/// <summary>Source: docs/reference/partitions.md.</summary>
+/// <summary>Source: docs/using/partitions.md.</summary>
 public sealed class PartitionTests
 {
     private const long TimeToLive = 10 * Second;

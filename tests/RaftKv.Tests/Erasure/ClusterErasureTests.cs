@@ -12,7 +12,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Erasure;
 
-/// <summary>Erasures together with automatic membership, failing backups and callers that crash. Source: docs/reference/erasure.md.</summary>
+/// <summary>Erasures together with automatic membership, failing backups and callers that crash. Source: docs/operating/erasure.md.</summary>
 public sealed class ClusterErasureTests
 {
     private const string Secret = "Jane Doe, 12 Elm Street";

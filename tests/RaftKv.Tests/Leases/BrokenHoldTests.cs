@@ -2,7 +2,7 @@ using RaftKv.Testing.Stores;
 
 namespace RaftKv.Tests.Leases;
 
-/// <summary>Source: docs/reference/coordination.md, "A deleted key or a revoked lease".</summary>
+/// <summary>Source: docs/using/coordination.md, "A deleted key or a revoked lease".</summary>
 public sealed class BrokenHoldTests
 {
     [Fact]

@@ -8,7 +8,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Tests.Objects;
 
-/// <summary>Source: docs/reference/objects.md. The first outcome that any replica records decides a command.</summary>
+/// <summary>Source: docs/using/own-state.md. The first outcome that any replica records decides a command.</summary>
 public sealed class ObjectOutcomeTests
 {
     private const long Second = 1_000_000;
