@@ -13,7 +13,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Source: docs/using/partitions.md and docs/using/partitions.md.</summary>
+/// <summary>Source: docs/using/partitions.md.</summary>
 public sealed class PartitionServiceTests : IDisposable
 {
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);

@@ -167,10 +167,9 @@ internal sealed class CallGate(
         await AdmitAsync(context).ConfigureAwait(false);
     }
 
-    // Passing the deadline on allocates, so it is done only during a backlog. The write that begins a backlog is admitted next.
     private bool MayWaitPastDeadline(ServerCallContext context, object request) =>
         request is Wire.PutRequest or Wire.TxnRequest or Wire.LeaseGrantRequest
-        && store.WriteQueues.Reporter.WaitingCount > 0 && context.Deadline != DateTime.MaxValue;
+        && context.Deadline != DateTime.MaxValue && RemoteCallerDeadline.IsNeeded(store.WriteQueues);
 
     private static bool UsesSpaceReserve(ServerCallContext context, object request) => context is SessionWriteCallContext { UsesSpaceReserve: true }
         || (request is Wire.LeaseGrantRequest && context.GetHeader(SessionWriteLimits.UseSpaceReserveHeaderName) == "true");

@@ -158,7 +158,8 @@ internal sealed class StoreProposer(
     private AdmissionQueue QueueOf(StoreCommand command) => command is GrantLeaseCommand { HasRandomId: true } ? queues.Grants : queues.Writes;
 
     private AdmissionTicket? TryAdmit(StoreCommand command, long bytes) =>
-        (command is GrantLeaseCommand ? AdmissionTicket.TryJoinCurrent(queues.Writes) : null) ?? QueueOf(command).TryEnter(bytes);
+        (command is GrantLeaseCommand ? AdmissionTicket.TryJoinCurrent(queues.Writes) : null)
+        ?? (RemoteCallerDeadline.IsCurrentCallTooLate(queues) ? null : QueueOf(command).TryEnter(bytes));
 
     private ValueTask<AdmissionTicket> WaitForAdmissionAsync(PendingWrite write)
     {

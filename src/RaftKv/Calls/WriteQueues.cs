@@ -14,6 +14,7 @@ internal sealed class WriteQueues
     private readonly long _windowBytesMax;
     private readonly Func<long> _getClusterBytes;
     private readonly IRaftNode? _member;
+    private readonly ApplyLagMeter _applyLag;
     private volatile bool _isStopped;
     private long _largeWriteBytes;
 
@@ -32,6 +33,7 @@ internal sealed class WriteQueues
         _windowBytesMax = windowBytesMax;
         _getClusterBytes = getClusterBytes;
         _member = member;
+        _applyLag = new ApplyLagMeter(timeout.TimeProvider);
         Writes = CreateQueue(waitingBytesMax);
         Grants = CreateQueue(waitingBytesMax / 2);
     }
@@ -55,6 +57,9 @@ internal sealed class WriteQueues
     /// <summary>Classifies a write. Any write that cannot add data may be a release, and so may one that uses the store's reserve.</summary>
     public static AdmissionKind KindOf(bool canGrowStore) =>
         canGrowStore && ReservedSpaceAccessScope.CurrentReason == ReservedSpaceAccessReason.None ? AdmissionKind.Ordinary : AdmissionKind.Release;
+
+    /// <summary>Returns how far the member is behind with applying, which a new write must wait for. It is zero for a client.</summary>
+    public TimeSpan MeasureApplyLag() => _member?.Status.Raft is { } raft ? _applyLag.Measure(raft.Commit, raft.Applied) : TimeSpan.Zero;
 
     /// <summary>Admits a call that has several steps and owns its data. It then calls <see cref="AdmissionTicket.ShareWithLaterSteps"/>.</summary>
     /// <remarks>Call it from an <c>async</c> method, before its first <c>await</c>.</remarks>

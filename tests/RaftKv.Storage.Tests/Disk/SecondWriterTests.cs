@@ -6,7 +6,9 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Storage.Tests.Disk;
 
-/// <summary>Source: docs/operating/troubleshooting.md, "Deleted files". A second path to a directory meets the same locks as a second process.</summary>
+/// <summary>
+/// Source: docs/operating/troubleshooting.md, "Deleted files". A second path to a directory meets the same locks as a second process.
+/// </summary>
 public sealed class SecondWriterTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();

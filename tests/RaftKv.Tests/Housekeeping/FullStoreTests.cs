@@ -11,7 +11,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Tests.Housekeeping;
 
-/// <summary>Source: docs/operating/troubleshooting.md, "When the store is full" and "When a disk is full", and docs/operating/troubleshooting.md.</summary>
+/// <summary>Source: docs/operating/troubleshooting.md, "When the store is full" and "When a disk is full".</summary>
 public sealed class FullStoreTests
 {
     private const long BytesMax = 1 << 20;

@@ -1,5 +1,7 @@
+using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Coordination;
+using RaftKv.Node.Threads;
 using RaftKv.Testing.World;
 using RaftKv.Tests.Support;
 using RaftKv.Transactions;
@@ -48,6 +50,36 @@ public sealed class OverloadTests
         Assert.Equal(Enumerable.Range(0, Calls - waiting), ReadNumbers(world, store));
         Assert.Single(log.Warnings, static warning => warning.EventId == 430);
         Assert.Equal(0, store.WriteQueues.Reporter.WaitingCount);
+    }
+
+    [Fact]
+    public void A_member_that_is_behind_with_applying_refuses_a_put_that_would_miss_its_clients_deadline()
+    {
+        (StoreWorld world, KeyValueStore store) = Start(new KeyValueStoreOptions());
+        ManualTime serverTime = new() { Epoch = DateTimeOffset.UnixEpoch };
+        world.Cluster.Leader!.Conditions.ApplyDelayMicros = 2_000_000;
+        Task first = store.PutAsync("first", "").AsTaskInPlace();
+        world.Cluster.RunUntil(() => store.WriteQueues.MeasureApplyLag() > TimeSpan.FromSeconds(1.5));
+        world.Cluster.Leader.Conditions.ApplyDelayMicros = 0;
+
+        Task hurried = CallAsync(seconds: 2, () => store.PutAsync("hurried", "").AsTaskInPlace());
+        Task patient = CallAsync(seconds: 4, () => store.PutAsync("patient", "").AsTaskInPlace());
+        Task release = CallAsync(seconds: 2, () => store.DeleteAsync("first").AsTaskInPlace());
+        world.Cluster.RunUntil(() => first.IsCompletedSuccessfully && patient.IsCompletedSuccessfully && release.IsCompletedSuccessfully);
+        world.Cluster.RunUntil(() => store.WriteQueues.MeasureApplyLag() == TimeSpan.Zero);
+        Task afterward = CallAsync(seconds: 2, () => store.PutAsync("afterward", "").AsTaskInPlace());
+        world.Cluster.RunUntil(() => afterward.IsCompletedSuccessfully);
+
+        Assert.True(hurried.Exception?.InnerException is RaftKvException { Error: RaftKvError.Busy, Outcome: WriteOutcome.NotApplied });
+        Assert.Equal(["afterward", "patient"], world.Run(store.RangeAsync(KeyRange.All)).Items.Select(static pair => pair.KeyText));
+
+        // As the server does for each call.
+        async Task CallAsync(int seconds, Func<Task> write)
+        {
+            if (RemoteCallerDeadline.IsNeeded(store.WriteQueues))
+                new RemoteCallerDeadline(DateTime.UnixEpoch.AddSeconds(seconds), serverTime).ApplyToCurrentCall();
+            await write().InPlace();
+        }
     }
 
     [Fact]
