@@ -64,7 +64,7 @@ internal interface IDriverHost
     /// <summary>Returns the members that have reported in a handshake, since the last call, that they have the group's data.</summary>
     IReadOnlyCollection<NodeId> TakeMembersWithData();
 
-    /// <summary>Whether a member's address accepts connections, but the member has not yet reported whether it has the group's data.</summary>
+    /// <summary>Whether a member's report on the group's data deserves a long wait: its handshake is pending, or has named the group.</summary>
     bool IsAwaitingHasDataReport(NodeId member);
 
     /// <summary>Whether a node's messages may come from a process without <c>LeaseReads</c>. They must then not renew the leader's lease.</summary>

@@ -62,7 +62,7 @@ internal sealed class GroupDriverHost(GroupParts group, RaftCore core, MemberLis
 
     public IReadOnlyCollection<NodeId> TakeMembersWithData() => _host.IdentityTracker.TakeMembersWithData(group.Id);
 
-    public bool IsAwaitingHasDataReport(NodeId member) => _host.IdentityTracker.IsHandshakePending(member);
+    public bool IsAwaitingHasDataReport(NodeId member) => _host.IdentityTracker.IsAwaitingHasDataReport(member, group.Id);
 
     public bool MayLackLeaseReads(NodeId node) => group.Options.LeaseReads && _host.Transport.MayLackLeaseReads(node);
 

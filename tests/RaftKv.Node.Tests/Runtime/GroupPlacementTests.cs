@@ -216,6 +216,32 @@ public sealed class GroupPlacementTests
     }
 
     [Fact]
+    public async Task Empty_hosts_wait_for_a_silent_survivor_whose_handshake_has_named_a_group_before_they_started_it()
+    {
+        await using HostCluster cluster = await StartAsync(hosts: 3, 1, 2);
+        foreach (long host in (long[])[2, 3])
+        {
+            await cluster.StopHostAsync(host);
+            Directory.Delete(cluster.DirectoryOf(host), recursive: true);
+        }
+        await Until.True(() => cluster.Node(1, 1).Status.Raft.Role != Role.Leader, "the survivor sends no entries");
+        foreach (long host in (long[])[2, 3])
+        {
+            await cluster.StartHostAsync(host);
+            RaftNode first = await cluster.StartMemberAsync(host, 1);
+            await Until.True(() => Says(first, "because member 1 has one"), "the hosts have met");
+        }
+        await cluster.StopHostAsync(1);
+
+        RaftNode second = await cluster.StartMemberAsync(2, 2);
+        await cluster.StartMemberAsync(3, 2);
+
+        bool isWaiting = false;
+        await Until.True(() => (isWaiting = Says(second, "may exist at member 1")) || second.Status.Raft.Leader != NodeId.None, "it decides");
+        Assert.True(isWaiting);
+    }
+
+    [Fact]
     public async Task A_group_without_a_quorum_is_read_from_a_forced_copy_while_the_other_groups_continue()
     {
         await using HostCluster cluster = await StartAsync(hosts: 3, 1, 2);

@@ -178,10 +178,14 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     }
 
     /// <inheritdoc cref="Driver.IDriverHost.IsAwaitingHasDataReport"/>
-    public bool IsHandshakePending(NodeId member)
+    public bool IsAwaitingHasDataReport(NodeId member, GroupId group)
     {
+        // A host's handshakes can precede the start of a group. Such a statement is no proof, because the member may have forgotten the group since.
         lock (_lock)
-            return _membersWithPendingHandshake.Contains(member);
+        {
+            return _membersWithPendingHandshake.Contains(member)
+                || _acceptedStatements.GetValueOrDefault(member)?.Groups.Any(row => row.Group == group) == true;
+        }
     }
 
     public void SetHandshakePending(NodeId member, bool isPending)
