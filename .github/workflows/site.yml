@@ -23,6 +23,9 @@ jobs:
       - uses: actions/setup-dotnet@v6
         with:
           global-json-file: global.json
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: dotnet run --project eng/Site
       - uses: actions/upload-pages-artifact@v5
         with:

@@ -8,7 +8,7 @@ internal static partial class Navigation
 {
     public static void Write(string manual)
     {
-        JsonArray sections = [Entry("Overview", "index.md")], section = sections, current = sections;
+        JsonArray sections = [Entry("Home", "../index.md"), Entry("All pages", "index.md")], section = sections, current = sections;
         foreach (string line in File.ReadLines(Path.Combine(manual, "index.md")))
         {
             if (line.StartsWith("## ", StringComparison.Ordinal))
@@ -25,6 +25,11 @@ internal static partial class Navigation
                     current.Add(Entry(link.Groups["name"].Value, link.Groups["page"].Value));
             }
         }
+
+        // The first section is where a visitor starts. The last one is for contributors, and a label without a link sets it apart.
+        sections.First(static entry => entry!["items"] is not null)!["expanded"] = true;
+        sections[^1]!["name"] = "Internals and formats";
+        sections.Insert(sections.Count - 1, new JsonObject { ["name"] = "For contributors" });
 
         // JSON is also YAML.
         File.WriteAllText(Path.Combine(manual, "toc.yml"), sections.ToJsonString());

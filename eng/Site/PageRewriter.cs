@@ -3,13 +3,13 @@ using System.Text.RegularExpressions;
 namespace RaftKv.Site;
 
 /// <summary>Adapts the links of a page, which are written for the repository, and links the first mention of each type to its reference.</summary>
-/// <param name="address">The prefix of the repository's files on the web. Without it, links that leave docs/ become plain text.</param>
+/// <param name="address">The prefix of the repository's files on the web. Without it, links that leave the site become plain text.</param>
 /// <param name="types">The DocFX IDs of types, by name.</param>
 internal sealed partial class PageRewriter(string? address, IReadOnlyDictionary<string, string> types)
 {
     private const string Docs = "docs/";
 
-    /// <summary>Rewrites the page whose path below docs/ is <paramref name="page"/>.</summary>
+    /// <summary>Rewrites the page whose path in the repository is <paramref name="page"/>.</summary>
     public string Rewrite(string page, string text)
     {
         HashSet<string> linked = [];
@@ -27,10 +27,10 @@ internal sealed partial class PageRewriter(string? address, IReadOnlyDictionary<
         string label = link.Groups["label"].Value, target = link.Groups["target"].Value;
         if (target.Contains(':', StringComparison.Ordinal))
             return link.Value;
-        Uri resolved = new(new Uri($"https://repository/{Docs}{page}"), target);
+        Uri resolved = new(new Uri($"https://repository/{page}"), target);
         string path = resolved.AbsolutePath[1..];
-        if (path == Docs + "README.md")
-            return $"[{label}](~/docs/index.md{resolved.Fragment})";
+        if (path is "README.md" or Docs + "README.md")
+            return $"[{label}](~/{path.Replace("README", "index", StringComparison.Ordinal)}{resolved.Fragment})";
         if (path.StartsWith(Docs, StringComparison.Ordinal))
             return link.Value;
         return address is null ? label : $"[{label}]({address}{path}{resolved.Fragment})";

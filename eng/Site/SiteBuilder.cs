@@ -15,6 +15,8 @@ internal sealed partial class SiteBuilder(string repository)
 
     private string Html => Path.Combine(_work, "html");
 
+    private string Search => Path.Combine(_work, "search");
+
     public static string FindRepository()
     {
         for (DirectoryInfo? folder = new(AppContext.BaseDirectory); folder is not null; folder = folder.Parent)
@@ -33,19 +35,14 @@ internal sealed partial class SiteBuilder(string repository)
             Directory.Delete(_work, recursive: true);
         CopyFolder(Path.Combine(repository, "eng", "Site", "DocFx"), Source);
         File.Copy(Path.Combine(repository, "eng", "icon.png"), Path.Combine(Source, "icon.png"));
+        InstallSearchLibraries();
         string configuration = Path.Combine(Source, "docfx.json");
         AddAssemblies(configuration);
         Dotnet("docfx", "metadata", configuration, "--warningsAsErrors", "--logLevel", "warning");
 
-        string docs = Path.Combine(repository, "docs"), manual = Path.Combine(Source, "docs");
-        CopyFolder(docs, manual);
-        File.Move(Path.Combine(manual, "README.md"), Path.Combine(manual, "index.md"));
-        PageRewriter rewriter = new(FindAddress(), ApiTypes.Read(Path.Combine(Source, "api")));
-        foreach (string page in Directory.GetFiles(manual, "*.md", SearchOption.AllDirectories))
-            File.WriteAllText(page, rewriter.Rewrite(Path.GetRelativePath(manual, page).Replace('\\', '/'), File.ReadAllText(page)));
-        Navigation.Write(manual);
+        AddPages();
         Dotnet("docfx", "build", configuration, "--warningsAsErrors", "--logLevel", "warning");
-        SearchIndex.AddHeadings(Source, Html);
+        AddSearch();
         // No page needs it, and it would publish the paths of this build.
         File.Delete(Path.Combine(Html, "manifest.json"));
 
@@ -55,6 +52,47 @@ internal sealed partial class SiteBuilder(string repository)
     }
 
     public void Serve() => Dotnet("docfx", "serve", Html, "--hostname", "localhost", "--port", "8080");
+
+    // The repository's README is the home page, and the README of docs/ is the manual's index.
+    private void AddPages()
+    {
+        string manual = Path.Combine(Source, "docs"), home = Path.Combine(Source, "index.md");
+        CopyFolder(Path.Combine(repository, "docs"), manual);
+        File.Move(Path.Combine(manual, "README.md"), Path.Combine(manual, "index.md"));
+        File.Copy(Path.Combine(repository, "README.md"), home);
+        PageRewriter rewriter = new(FindAddress(), ApiTypes.Read(Path.Combine(Source, "api")));
+        foreach (string page in Directory.GetFiles(manual, "*.md", SearchOption.AllDirectories).Append(home))
+            File.WriteAllText(page, rewriter.Rewrite(Path.GetRelativePath(Source, page).Replace('\\', '/'), File.ReadAllText(page)));
+        Navigation.Write(manual);
+    }
+
+    // npm checks the libraries against the hashes in package-lock.json. On Windows it is a batch file, which only the shell finds.
+    private void InstallSearchLibraries()
+    {
+        CopyFolder(Path.Combine(repository, "eng", "Site", "Search"), Search);
+        string[] arguments = ["ci", "--prefix", Search, "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--loglevel", "error"];
+        if (OperatingSystem.IsWindows())
+            Run("cmd", ["/c", "npm", .. arguments]);
+        else
+            Run("npm", arguments);
+    }
+
+    // The site serves the libraries itself, with their licenses. docfx.json enables the search for each file instead of globally, so that DocFX
+    // shows the search box but spends no time on an index of its own.
+    private void AddSearch()
+    {
+        string[] files =
+        [
+            "minisearch/dist/es/index.js", "minisearch/dist/es/SearchableMap.js", "minisearch/LICENSE.txt", "stemmer/index.js", "stemmer/license",
+        ];
+        foreach (string file in files)
+        {
+            string library = Directory.CreateDirectory(Path.Combine(Html, "public", file.Split('/')[0])).FullName;
+            File.Copy(Path.Combine(Search, "node_modules", file), Path.Combine(library, Path.GetFileName(file)));
+        }
+
+        Run("node", [Path.Combine(Search, "write-index.js"), Html]);
+    }
 
     // Assemblies are read in seconds, while DocFX would compile the projects again. Their folders differ between machines.
     private void AddAssemblies(string configuration)
@@ -109,12 +147,21 @@ internal sealed partial class SiteBuilder(string repository)
         }
     }
 
-    private void Dotnet(params string[] arguments)
+    private void Dotnet(params string[] arguments) => Run("dotnet", arguments);
+
+    private void Run(string program, string[] arguments)
     {
-        using Process dotnet = Process.Start(new ProcessStartInfo("dotnet", arguments) { WorkingDirectory = repository })!;
-        dotnet.WaitForExit();
-        if (dotnet.ExitCode != 0)
-            throw new SiteException($"'dotnet {string.Join(' ', arguments)}' failed with exit code {dotnet.ExitCode}.");
+        try
+        {
+            using Process process = Process.Start(new ProcessStartInfo(program, arguments) { WorkingDirectory = repository })!;
+            process.WaitForExit();
+            if (process.ExitCode != 0)
+                throw new SiteException($"'{program} {string.Join(' ', arguments)}' failed with exit code {process.ExitCode}.");
+        }
+        catch (Win32Exception error)
+        {
+            throw new SiteException($"'{program}' could not be started. The site needs the .NET SDK, and Node.js 26 with npm. {error.Message}");
+        }
     }
 
     private static void CopyFolder(string from, string to)

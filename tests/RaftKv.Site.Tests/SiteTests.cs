@@ -22,6 +22,8 @@ public sealed class SiteTests
         await visit.OpenAsync("");
         await Expect(page.Locator("#toc")).ToContainTextAsync("Getting started");
         await Expect(page.Locator("html")).ToHaveAttributeAsync("data-bs-theme", theme);
+        await Expect(page.Locator("article")).ToContainTextAsync("dotnet pack");
+        await Expect(page.Locator("#toc li:has(> .name-only) + li:last-child")).ToContainTextAsync("Architecture");
         await visit.SaveAsync($"start-{theme}");
 
         await page.Locator("#search-query").FillAsync("fencing");
@@ -29,9 +31,10 @@ public sealed class SiteTests
         await Expect(guide).ToBeVisibleAsync();
         await visit.SaveAsync($"search-{theme}");
         page = await visit.FollowToNewTabAsync(guide);
-        await Expect(page.Locator("article h1")).ToHaveTextAsync("Locks and leaders");
+        await Expect(page.Locator("article h1")).ToContainTextAsync("lock", new() { IgnoreCase = true });
+        await Expect(page.Locator("article :target")).ToContainTextAsync("fencing", new() { IgnoreCase = true });
         await Expect(page.Locator("article .mermaid svg")).ToBeVisibleAsync();
-        await page.Locator("#fencing").EvaluateAsync("heading => heading.scrollIntoView({ behavior: 'instant' })");
+        await Expect(page.Locator("article :target")).ToBeInViewportAsync();
         await visit.SaveAsync($"guide-{theme}");
 
         await page.Locator("article").GetByRole(AriaRole.Link, new() { Name = "LockHandle", Exact = true }).ClickAsync();
@@ -57,6 +60,22 @@ public sealed class SiteTests
             ("LockHandle", "api/RaftKv.Coordination.LockHandle.html"),
             ("kuberne", "operating/kubernetes.html"),
             ("how do I upgrade?", "operating/upgrading.html"),
+            ("how to take a lock with fencing", "using/coordination.html"),
+            ("cron job", "using/jobs.html"),
+            ("remove a dead node", "operating/operations.html"),
+            ("mutex", "using/coordination.html"),
+            ("install", "project/index.html"),
+            ("--data-dir", "reference/settings.html"),
+            ("election timeout", "reference/settings.html"),
+            ("AquireAsync", "using/coordination.html"),
+            ("kuberentes", "operating/kubernetes.html"),
+            ("bakup", "operating/backups.html"),
+            ("database space exceeded", "operating/troubleshooting.html"),
+            ("No leader was known before the deadline", "operating/troubleshooting.html"),
+            // The manual comes first, although the pages for contributors and the API reference have such titles too. They are still found.
+            ("erasure", @"^\S*operating/erasure.html"),
+            ("queue", @"^\S*using/queues.html"),
+            ("wire format", "internals/wire.html"),
             ("^ ~ * + - : ( \\", "^$"),
         ];
         await using SiteVisit visit = await SiteVisit.StartAsync();
@@ -79,9 +98,9 @@ public sealed class SiteTests
     }
 
     [Theory]
-    [InlineData(1400)]
+    [InlineData(1280)]
     [InlineData(390)]
-    public async Task Every_diagram_is_rendered_with_readable_text(int width)
+    public async Task Every_diagram_has_readable_text_and_scrolls_only_on_a_phone(int width)
     {
         await using SiteVisit visit = await SiteVisit.StartAsync();
         await visit.Page.SetViewportSizeAsync(width, 1000);
@@ -100,6 +119,8 @@ public sealed class SiteTests
                 double textPixels = await diagram.EvaluateAsync<double>(
                     "svg => parseFloat(getComputedStyle(svg).fontSize) * svg.getBoundingClientRect().width / svg.viewBox.baseVal.width");
                 Assert.True(textPixels >= 11, $"A diagram of {file} has text of {textPixels:0.0} px.");
+                int hiddenPixels = await diagram.Locator("..").EvaluateAsync<int>("frame => frame.scrollWidth - frame.clientWidth");
+                Assert.True(width < 1024 || hiddenPixels == 0, $"A diagram of {file} is cut off by {hiddenPixels} px.");
                 await diagram.Locator("..").ScreenshotAsync(new() { Path = SiteVisit.PathOfScreenshot($"diagram-{++rendered}-{width}") });
             }
             Assert.True(await visit.Page.EvaluateAsync<bool>("document.documentElement.scrollWidth <= innerWidth"), $"{file} is too wide.");

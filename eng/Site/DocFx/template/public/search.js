@@ -1,0 +1,140 @@
+// Finds the best section of each page. MiniSearch scores each term with BM25, both in the sections and in the whole pages.
+import MiniSearch from "./minisearch/index.js";
+import { isMeaningful, stem, synonymsOf, tokensOf, Vocabulary } from "./search-words.js";
+
+// A visitor usually wants the manual. The other pages come first only if they match much better.
+const kindWeights = { manual: 1, api: 0.45, contributors: 0.35 };
+
+// How much a term counts in each field. The names are what the rows of a table define.
+const sectionFields = { title: 1, heading: 2, names: 1.5, text: 1 };
+const pageFields = { title: 3, description: 1.5, headings: 1, text: 2 };
+
+const synonymWeight = 0.6;
+const phraseWeight = 1;
+const resultsMax = 50;
+const excerptLength = 260;
+
+export class Search {
+    #pages;
+    #sections = [];
+    #pageIndex = newIndex(pageFields, 0.3);
+    #sectionIndex = newIndex(sectionFields, 0.4);
+    #vocabulary;
+
+    /** @param pages The contents of index.json. */
+    constructor(pages) {
+        this.#pages = pages;
+        const counts = new Map();
+        pages.forEach((page, pageId) => {
+            const title = analyze(page.kind === "api" ? typeNameOf(page) : page.title, counts).terms;
+            const headings = [], texts = [];
+            for (const section of page.sections) {
+                const heading = analyze(section.heading, counts), text = analyze(section.text, counts);
+                const id = this.#sections.push({ ...section, pageId, phrases: ` ${heading.phrase} | ${text.phrase} ` }) - 1;
+                this.#sectionIndex.add({ id, title, heading: heading.terms, names: analyze(section.names, counts).terms, text: text.terms });
+                headings.push(heading.terms);
+                texts.push(text.terms);
+            }
+            const description = analyze(page.description, counts).terms;
+            this.#pageIndex.add({ id: pageId, title, description, headings: headings.join(" "), text: texts.join(" ") });
+        });
+        this.#vocabulary = new Vocabulary(counts);
+    }
+
+    /** Returns the results in the form that DocFX's template shows, the best one first. */
+    find(query) {
+        const { words, names } = this.#parse(query);
+        const terms = [...new Set([...words, ...names])];
+        const pageScores = scoresOf(this.#pageIndex, terms);
+        const best = new Map();
+        for (const [id, sectionScore] of scoresOf(this.#sectionIndex, terms)) {
+            const section = this.#sections[id], page = this.#pages[section.pageId];
+            const score = (sectionScore + pageScores.get(section.pageId)) * phraseFactor(section, words) * kindWeights[page.kind];
+            if (score > (best.get(page)?.score ?? 0))
+                best.set(page, { page, section, score });
+        }
+        // The exact name of a type asks for its reference. A single word such as "transaction" does not.
+        const isAskedFor = ({ page }) => page.kind === "api" && names.length > 0 && terms.length === words.length + 1
+            && tokensOf(query).length === 1 && stem(tokensOf(typeNameOf(page))[0].whole) === names[0];
+        return [...best.values()].sort((one, other) => isAskedFor(other) - isAskedFor(one) || other.score - one.score)
+            .slice(0, resultsMax).map(result => hitOf(result, words));
+    }
+
+    // Returns the corrected terms of the query's words, in their order, and those of the names that consist of several words.
+    #parse(query) {
+        const tokens = tokensOf(query), words = [], names = [];
+        for (const [at, token] of tokens.entries()) {
+            const isLast = at === tokens.length - 1;
+            if (token.words.length > 1)
+                names.push(this.#vocabulary.correct(token.whole, isLast));
+            words.push(...token.words.filter(isMeaningful).map(word => this.#vocabulary.correct(word, isLast)));
+            // "election timeout" also finds ElectionTimeout, and "back up" finds "backup".
+            if (!isLast && isMeaningful(token.whole) && this.#vocabulary.has(token.whole + tokens[at + 1].whole))
+                names.push(token.whole + tokens[at + 1].whole);
+        }
+        return { words: words.filter(Boolean).map(stem), names: names.filter(Boolean).map(stem) };
+    }
+}
+
+// The fields arrive as terms that are separated by spaces, so that both indexes share one analysis.
+const newIndex = (boost, lengthPenalty) => new MiniSearch({
+    fields: Object.keys(boost),
+    tokenize: terms => terms.split(" "),
+    processTerm: term => term,
+    searchOptions: { boost, bm25: { k: 1.2, b: lengthPenalty, d: 0.3 } },
+});
+
+// The title of an API page begins with the kind of its type, as in "Class LockHandle".
+const typeNameOf = page => page.title.replace(/^\w+ /, "");
+
+// Returns all terms of a text, and the phrase of its words alone. Adds the words to the counts.
+function analyze(text, counts) {
+    const words = [], names = [];
+    for (const token of tokensOf(text)) {
+        words.push(...token.words.filter(isMeaningful));
+        if (token.words.length > 1)
+            names.push(token.whole);
+    }
+    for (const word of [...words, ...names])
+        counts.set(word, (counts.get(word) ?? 0) + 1);
+    const phrase = words.map(stem).join(" ");
+    return { phrase, terms: [phrase, ...names.map(stem)].join(" ") };
+}
+
+// No term is required, but a document loses the share of the terms that it lacks. A term counts once, with the best of its synonyms.
+function scoresOf(index, terms) {
+    const totals = new Map();
+    for (const term of terms) {
+        const scores = new Map(index.search(term).map(({ id, score }) => [id, score]));
+        for (const { id, score } of synonymsOf(term).flatMap(synonym => index.search(synonym)))
+            scores.set(id, Math.max(scores.get(id) ?? 0, score * synonymWeight));
+        for (const [id, score] of scores) {
+            const { sum, count } = totals.get(id) ?? { sum: 0, count: 0 };
+            totals.set(id, { sum: sum + score, count: count + 1 });
+        }
+    }
+    return new Map([...totals].map(([id, { sum, count }]) => [id, sum * count / terms.length]));
+}
+
+// Rewards the words that are neighbors in both the query and the section, so that a pasted error finds the section that quotes it.
+function phraseFactor(section, words) {
+    const pairs = words.slice(1).filter((word, at) => section.phrases.includes(` ${words[at]} ${word} `)).length;
+    return 1 + phraseWeight * pairs * pairs / Math.max(words.length, 3);
+}
+
+function hitOf({ page, section }, words) {
+    const isTop = section.anchor === page.sections[0].anchor;
+    const title = isTop ? page.title : `${page.title} › ${section.heading}`;
+    return {
+        href: isTop ? page.href : `${page.href}#${section.anchor}`,
+        title: page.kind === "contributors" ? `${title} (for contributors)` : title,
+        summary: excerptOf(section.text, words),
+    };
+}
+
+// Begins at the sentence that has the most words of the query.
+function excerptOf(text, words) {
+    const sentences = text.split(/(?<=[.?]) /);
+    const matches = sentences.map(sentence => new Set(tokensOf(sentence).flatMap(token => token.words).map(stem)).intersection(new Set(words)).size);
+    return sentences.slice(matches.indexOf(Math.max(...matches))).join(" ").slice(0, excerptLength);
+}
