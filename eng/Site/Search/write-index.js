@@ -32,15 +32,15 @@ function readSection(html, kind) {
     return {
         anchor: attributes.match(/ id="([^"]*)"/)?.[1] ?? "",
         heading: kind === "api" ? textOf(heading).replace(/\(.*/, "") : textOf(heading),
-        names: names.map(name => textOf(name[1])).toArray().join(" | "),
+        names: names.flatMap(name => textOf(name[1]).split(", ")).toArray(),
         text: textOf(body),
     };
 }
 
-// The manual's index describes each page in a few words. The index itself is no result, because it would match nearly every query.
+// The manual's index names and describes each page in a few words. The index itself is no result, because it would match nearly every query.
 const manualIndex = "docs/index.html";
-const descriptions = new Map(articleOf(manualIndex).matchAll(/<tr>(.*?)<\/tr>/gs)
-    .flatMap(([, row]) => row.split("</td>")[0].matchAll(/href="([^"#]*)"/g).map(([, href]) => [`docs/${href}`, textOf(row)])));
+const rows = new Map(articleOf(manualIndex).matchAll(/<tr>\s*<td>(.*?)<\/td>(.*?)<\/tr>/gs).flatMap(([, links, topics]) =>
+    links.matchAll(/<a href="([^"#]*)">(.*?)<\/a>/g).map(([, href, label]) => [`docs/${href}`, { label: textOf(label), topics: textOf(topics) }])));
 
 const pages = [];
 for (const href of globSync("**/*.html", { cwd: site }).map(file => file.replaceAll("\\", "/")).sort()) {
@@ -49,7 +49,7 @@ for (const href of globSync("**/*.html", { cwd: site }).map(file => file.replace
         continue;
     const sections = withoutRepetition(article, kind).split(/(?=<h[1-4][ >])/).filter(part => /^<h[1-4]/.test(part))
         .map(part => readSection(part, kind)).filter((section, at) => at === 0 || section.text !== "");
-    pages.push({ href, kind, title: sections[0].heading, description: descriptions.get(href) ?? "", sections });
+    pages.push({ href, kind, title: sections[0].heading, label: "", topics: "", ...rows.get(href), sections });
 }
 
 writeFileSync(join(site, "index.json"), JSON.stringify(pages));

@@ -4,7 +4,7 @@ const naturalSize = { useMaxWidth: false };
 export default {
     // The spacing is narrower than Mermaid's, so that a diagram fits between the sidebars with readable text.
     mermaid: {
-        flowchart: { ...naturalSize, nodeSpacing: 25, rankSpacing: 30, padding: 10 },
+        flowchart: { ...naturalSize, nodeSpacing: 35, padding: 10 },
         sequence: { ...naturalSize, actorMargin: 20, width: 110, diagramMarginX: 10 },
         state: naturalSize,
     },

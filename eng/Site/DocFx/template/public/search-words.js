@@ -3,8 +3,8 @@ import SearchableMap from "./minisearch/SearchableMap.js";
 import { stemmer } from "./stemmer/index.js";
 
 const stopWords = new Set(("a about am an and any are as at be been but by can could did do does for from had has have how i if in into is it its me "
-    + "my of on or our s should so t than that the their then there this to use using was we were what when where which who why will with would you "
-    + "your").split(" "));
+    + "many much my need of on or our s should so t than that the their then there this to use using want was way we were what when where "
+    + "which who why will with would you your").split(" "));
 
 // The words that visitors bring from other systems, and the forms that the stemmer does not join. Each word of a group also finds the others.
 const synonymGroups = [
@@ -14,6 +14,7 @@ const synonymGroups = [
     "deploy deployment", "upgrade update", "rollback downgrade", "metrics monitoring", "benchmark performance throughput",
     "limit maximum max", "directory folder dir", "quorum majority", "console dashboard ui", "tool cli", "erase erasure gdpr purge",
     "container docker", "queue messaging", "job cron recurring", "install installation", "tutorial quickstart", "memory ram oom",
+    "transfer move handover", "multi multiple several", "remote external outside", "port listen address",
     "corrupt damaged", "large big size", "slow latency", "test mock fake", "lose lost loss", "consistency consistent linearizable",
 ].map(group => group.split(" ").map(stemmer));
 

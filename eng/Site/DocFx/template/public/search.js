@@ -7,10 +7,12 @@ const kindWeights = { manual: 1, api: 0.45, contributors: 0.35 };
 
 // How much a term counts in each field. The names are what the rows of a table define.
 const sectionFields = { title: 1, heading: 2, names: 1.5, text: 1 };
-const pageFields = { title: 3, description: 1.5, headings: 1, text: 2 };
+const pageFields = { title: 3, topics: 1.5, headings: 1, text: 2 };
 
 const synonymWeight = 0.6;
-const phraseWeight = 1;
+const subjectWeight = 1.6;
+const pageWeight = 1;
+const repetitionWeight = 0.5;
 const resultsMax = 50;
 const excerptLength = 260;
 
@@ -26,43 +28,52 @@ export class Search {
         this.#pages = pages;
         const counts = new Map();
         pages.forEach((page, pageId) => {
-            const title = analyze(page.kind === "api" ? typeNameOf(page) : page.title, counts).terms;
+            const title = analyze(page.kind === "api" ? typeNameOf(page) : `${page.title} ${page.label}`, counts).terms;
             const headings = [], texts = [];
             for (const section of page.sections) {
                 const heading = analyze(section.heading, counts), text = analyze(section.text, counts);
-                const id = this.#sections.push({ ...section, pageId, phrases: ` ${heading.phrase} | ${text.phrase} ` }) - 1;
-                this.#sectionIndex.add({ id, title, heading: heading.terms, names: analyze(section.names, counts).terms, text: text.terms });
+                const names = section.names.map(name => analyze(name, counts));
+                const subjects = new Set(page.kind === "manual" ? [heading, ...names].map(({ phrase }) => phrase) : []);
+                const id = this.#sections.push({ ...section, pageId, subjects, phrases: ` ${heading.phrase} | ${text.phrase} ` }) - 1;
+                this.#sectionIndex.add({ id, title, heading: heading.terms, names: names.map(({ terms }) => terms).join(" "), text: text.terms });
                 headings.push(heading.terms);
                 texts.push(text.terms);
             }
-            const description = analyze(page.description, counts).terms;
-            this.#pageIndex.add({ id: pageId, title, description, headings: headings.join(" "), text: texts.join(" ") });
+            const topics = analyze(page.topics, counts).terms;
+            this.#pageIndex.add({ id: pageId, title, topics, headings: headings.join(" "), text: texts.join(" ") });
         });
         this.#vocabulary = new Vocabulary(counts);
     }
 
     /** Returns the results in the form that DocFX's template shows, the best one first. */
     find(query) {
-        const { words, names } = this.#parse(query);
-        const terms = [...new Set([...words, ...names])];
+        // The manual writes the keys of settings without their common prefix. The prefix still shows that a setting is meant.
+        const unprefixed = query.replace(/RaftKv(?::|__)(?=\w)/gi, ""), tokens = tokensOf(unprefixed);
+        const { words, names } = this.#parse(tokens);
+        const terms = [...new Set([...words, ...names, ...unprefixed === query ? [] : [stem("settings")]])];
         const pageScores = scoresOf(this.#pageIndex, terms);
         const best = new Map();
         for (const [id, sectionScore] of scoresOf(this.#sectionIndex, terms)) {
             const section = this.#sections[id], page = this.#pages[section.pageId];
-            const score = (sectionScore + pageScores.get(section.pageId)) * phraseFactor(section, words) * kindWeights[page.kind];
+            const score = (sectionScore + pageWeight * pageScores.get(section.pageId)) * phraseFactor(section, words) * kindWeights[page.kind];
             if (score > (best.get(page)?.score ?? 0))
                 best.set(page, { page, section, score });
         }
         // The exact name of a type asks for its reference. A single word such as "transaction" does not.
-        const isAskedFor = ({ page }) => page.kind === "api" && names.length > 0 && terms.length === words.length + 1
-            && tokensOf(query).length === 1 && stem(tokensOf(typeNameOf(page))[0].whole) === names[0];
-        return [...best.values()].sort((one, other) => isAskedFor(other) - isAskedFor(one) || other.score - one.score)
-            .slice(0, resultsMax).map(result => hitOf(result, words));
+        const isAskedFor = ({ page }) => page.kind === "api" && tokens.length === 1 && stem(tokensOf(typeNameOf(page))[0].whole) === names[0];
+        const byRank = (one, other) => isAskedFor(other) - isAskedFor(one) || other.score - one.score;
+        const results = [...best.values()].sort(byRank);
+        // Many types have members of the same name. Only the best page of each other kind competes fully with the manual.
+        for (const kind of ["api", "contributors"]) {
+            for (const result of results.filter(({ page }) => page.kind === kind).slice(1))
+                result.score *= repetitionWeight;
+        }
+        return results.sort(byRank).slice(0, resultsMax).map(result => hitOf(result, words));
     }
 
     // Returns the corrected terms of the query's words, in their order, and those of the names that consist of several words.
-    #parse(query) {
-        const tokens = tokensOf(query), words = [], names = [];
+    #parse(tokens) {
+        const words = [], names = [];
         for (const [at, token] of tokens.entries()) {
             const isLast = at === tokens.length - 1;
             if (token.words.length > 1)
@@ -117,9 +128,10 @@ function scoresOf(index, terms) {
 }
 
 // Rewards the words that are neighbors in both the query and the section, so that a pasted error finds the section that quotes it.
+// A query that is a whole heading, or all that a row defines, gains more.
 function phraseFactor(section, words) {
     const pairs = words.slice(1).filter((word, at) => section.phrases.includes(` ${words[at]} ${word} `)).length;
-    return 1 + phraseWeight * pairs * pairs / Math.max(words.length, 3);
+    return (1 + pairs * pairs / Math.max(words.length, 3)) * (section.subjects.has(words.join(" ")) ? subjectWeight : 1);
 }
 
 function hitOf({ page, section }, words) {
