@@ -11,7 +11,6 @@ const pageFields = { title: 3, topics: 1.5, headings: 1, text: 2 };
 
 const synonymWeight = 0.6;
 const subjectWeight = 1.6;
-const pageWeight = 1;
 const repetitionWeight = 0.5;
 const resultsMax = 50;
 const excerptLength = 260;
@@ -55,7 +54,7 @@ export class Search {
         const best = new Map();
         for (const [id, sectionScore] of scoresOf(this.#sectionIndex, terms)) {
             const section = this.#sections[id], page = this.#pages[section.pageId];
-            const score = (sectionScore + pageWeight * pageScores.get(section.pageId)) * phraseFactor(section, words) * kindWeights[page.kind];
+            const score = (sectionScore + pageScores.get(section.pageId)) * phraseFactor(section, words) * kindWeights[page.kind];
             if (score > (best.get(page)?.score ?? 0))
                 best.set(page, { page, section, score });
         }
