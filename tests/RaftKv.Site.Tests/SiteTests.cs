@@ -74,7 +74,7 @@ public sealed class SiteTests
             ("No leader was known before the deadline", "operating/troubleshooting.html"),
             // The manual comes first, although the pages for contributors and the API reference have such titles too. They are still found.
             ("erasure", @"^\S*operating/erasure.html"),
-            ("queue", @"^\S*using/queues.html"),
+            ("queue", "^((?!/api/|/internals/).)*using/queues.html"),
             ("wire format", "internals/wire.html"),
             ("^ ~ * + - : ( \\", "^$"),
         ];

@@ -14,7 +14,7 @@ const synonymGroups = [
     "deploy deployment", "upgrade update", "rollback downgrade", "metrics monitoring", "benchmark performance throughput",
     "limit maximum max", "directory folder dir", "quorum majority", "console dashboard ui", "tool cli", "erase erasure gdpr purge",
     "container docker", "queue messaging", "job cron recurring", "install installation", "tutorial quickstart", "memory ram oom",
-    "transfer move handover", "multi multiple several", "remote external outside", "port listen address",
+    "transfer move handover", "multi multiple several", "remote external outside", "port listen address", "pagination paging",
     "corrupt damaged", "large big size", "slow latency", "test mock fake", "lose lost loss", "consistency consistent linearizable",
 ].map(group => group.split(" ").map(stemmer));
 

@@ -6,7 +6,7 @@ import { isMeaningful, stem, synonymsOf, tokensOf, Vocabulary } from "./search-w
 const kindWeights = { manual: 1, api: 0.45, contributors: 0.35 };
 
 // How much a term counts in each field. The names are what the rows of a table define.
-const sectionFields = { title: 1, heading: 2, names: 1.5, text: 1 };
+const sectionFields = { title: 1, heading: 2, names: 1, text: 1 };
 const pageFields = { title: 3, topics: 1.5, headings: 1, text: 2 };
 
 const synonymWeight = 0.6;
@@ -28,12 +28,13 @@ export class Search {
         const counts = new Map();
         pages.forEach((page, pageId) => {
             const title = analyze(page.kind === "api" ? typeNameOf(page) : `${page.title} ${page.label}`, counts).terms;
-            const headings = [], texts = [];
+            const headings = [], texts = [], isManual = page.kind === "manual";
             for (const section of page.sections) {
                 const heading = analyze(section.heading, counts), text = analyze(section.text, counts);
                 const names = section.names.map(name => analyze(name, counts));
-                const subjects = new Set(page.kind === "manual" ? [heading, ...names].map(({ phrase }) => phrase) : []);
-                const id = this.#sections.push({ ...section, pageId, subjects, phrases: ` ${heading.phrase} | ${text.phrase} ` }) - 1;
+                const subjects = new Set(isManual ? [heading, ...names].map(({ phrase }) => phrase) : []);
+                const phrases = ` ${heading.phrase} | ${text.phrase} `;
+                const id = this.#sections.push({ ...section, pageId, title, isManual, subjects, phrases }) - 1;
                 this.#sectionIndex.add({ id, title, heading: heading.terms, names: names.map(({ terms }) => terms).join(" "), text: text.terms });
                 headings.push(heading.terms);
                 texts.push(text.terms);
@@ -47,7 +48,7 @@ export class Search {
     /** Returns the results in the form that DocFX's template shows, the best one first. */
     find(query) {
         // The manual writes the keys of settings without their common prefix. The prefix still shows that a setting is meant.
-        const unprefixed = query.replace(/RaftKv(?::|__)(?=\w)/gi, ""), tokens = tokensOf(unprefixed);
+        const unprefixed = query.replace(/RaftKv(?::|__)(?=\w)/gi, ""), tokens = tokensOf(withoutValues(unprefixed));
         const { words, names } = this.#parse(tokens);
         const terms = [...new Set([...words, ...names, ...unprefixed === query ? [] : [stem("settings")]])];
         const pageScores = scoresOf(this.#pageIndex, terms);
@@ -94,6 +95,12 @@ const newIndex = (boost, lengthPenalty) => new MiniSearch({
     searchOptions: { boost, bm25: { k: 1.2, b: lengthPenalty, d: 0.3 } },
 });
 
+// A pasted error has the exception's type, paths and addresses, which the manual does not quote. A query of nothing else keeps them.
+function withoutValues(query) {
+    const rest = query.replace(/[\w.]*Exception:|\S*[\\/]\S+[\\/]\S*|'\S*\/\S*'|\d+(?:\.\d+){3}(?::\d+)?/g, " ");
+    return tokensOf(rest).length > 0 ? rest : query;
+}
+
 // The title of an API page begins with the kind of its type, as in "Class LockHandle".
 const typeNameOf = page => page.title.replace(/^\w+ /, "");
 
@@ -127,10 +134,11 @@ function scoresOf(index, terms) {
 }
 
 // Rewards the words that are neighbors in both the query and the section, so that a pasted error finds the section that quotes it.
-// A query that is a whole heading, or all that a row defines, gains more.
+// A query that is part of the page's title, a whole heading, or all that a row defines, gains more.
 function phraseFactor(section, words) {
     const pairs = words.slice(1).filter((word, at) => section.phrases.includes(` ${words[at]} ${word} `)).length;
-    return (1 + pairs * pairs / Math.max(words.length, 3)) * (section.subjects.has(words.join(" ")) ? subjectWeight : 1);
+    const phrase = words.join(" "), isSubject = section.subjects.has(phrase) || section.isManual && ` ${section.title} `.includes(` ${phrase} `);
+    return (1 + pairs * pairs / Math.max(words.length, 3)) * (isSubject ? subjectWeight : 1);
 }
 
 function hitOf({ page, section }, words) {
