@@ -90,7 +90,6 @@ internal static class EtcdRequestMapper
         RangeOperation range => new RequestOp { RequestRange = ToRangeRequest(range.Keys, range.Options) },
         TransactionOperation nested => new RequestOp { RequestTxn = ToTxnRequest(nested.Transaction, depth + 1) },
         null => throw new ArgumentNullException(nameof(operation)),
-        _ => throw new UnreachableException(),
     };
 
     private static Etcd.Wire.Compare ToWire(Compare compare)

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Google.Protobuf.Collections;
 using RaftKv.Etcd.Wire;
 using RaftKv.Transactions;
@@ -35,7 +34,6 @@ internal static class TxnResponseConverter
             DeleteResult delete => new ResponseOp { ResponseDeleteRange = EtcdMessageConverter.ToDeleteResponse(delete, header) },
             RangeResult range => new ResponseOp { ResponseRange = EtcdMessageConverter.Range(range, header) },
             TransactionResult nested => new ResponseOp { ResponseTxn = ToResponse(request.RequestTxn, nested, new ResponseHeader()) },
-            _ => throw new UnreachableException(),
         };
     }
 }

@@ -144,6 +144,5 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, IOptions<EtcdAp
         DeleteResult delete => EstimateBytes(delete.Previous),
         RangeResult range => EstimateBytes(range.Items),
         TransactionResult nested => nested.Results.Sum(EstimateBytes),
-        _ => 0,
     };
 }

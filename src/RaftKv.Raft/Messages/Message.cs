@@ -6,7 +6,7 @@ namespace RaftKv.Raft.Messages;
 /// A message between members. The set of subclasses is fixed. A message is immutable and may be shared until its <see cref="Ready"/> is returned to
 /// the core.
 /// </summary>
-public abstract class Message
+public closed class Message
 {
     private MessageHeader _header;
     private bool _isReturnedToPool;

@@ -4,7 +4,7 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Raft;
 
 /// <summary>A notification about a change in a member's state.</summary>
-public abstract class RaftEvent
+public closed class RaftEvent
 {
     private protected RaftEvent()
     {

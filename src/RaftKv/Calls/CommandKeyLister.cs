@@ -37,7 +37,6 @@ internal static class CommandKeyLister
         DeleteOperation delete => keys.Add(delete.Keys),
         RangeOperation range => keys.Add(range.Keys),
         TransactionOperation nested => keys.Add(nested.Transaction),
-        _ => keys.AddEverything(),
     };
 
     private static WriteKeys Add(this WriteKeys keys, Transaction transaction)

@@ -6,7 +6,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Commands;
 
 /// <summary>A command in the log. All subclasses are in this file.</summary>
-internal abstract class StoreCommand
+internal closed class StoreCommand
 {
     private protected StoreCommand()
     {

@@ -177,7 +177,8 @@ internal sealed class CommandRunner
                 _transaction, Leases, loadBackup, entry.Position.Index.Value) is not StoreCommandStatus.Applied and var rejectionStatus
             ? _operationRunner.CreateRejectedResult(rejectionStatus, 0)
             : _operationRunner.CreateSuccessResult(null),
-        _ => _operationRunner.CreateRejectedResult(StoreCommandStatus.Malformed, 0),
+        // An overlong key must not throw, because that would stop every member. The decoder never creates a PutCommand.
+        OperationCommand or PutCommand => _operationRunner.CreateRejectedResult(StoreCommandStatus.Malformed, 0),
     };
 
     private StoreResult Apply(UpdateRecordsCommand change, long logIndex)

@@ -1,7 +1,7 @@
 namespace RaftKv;
 
 /// <summary>The result of a put, a delete, a range read or a transaction.</summary>
-public abstract class OperationResult
+public closed class OperationResult
 {
     private protected OperationResult()
     {

@@ -1,7 +1,7 @@
 namespace RaftKv.Transactions;
 
 /// <summary>An operation in a transaction: a put, a delete, a range read or a nested transaction.</summary>
-public abstract class Operation
+public closed class Operation
 {
     private protected Operation()
     {

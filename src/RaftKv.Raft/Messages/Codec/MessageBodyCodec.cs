@@ -26,7 +26,6 @@ internal static class MessageBodyCodec
         AppendRequest append => AppendBodyCodec.Measure(append),
         ProposeRequest propose => ProposeBodyCodec.Measure(propose),
         ProposeResponse response => ProposeBodyCodec.Measure(response),
-        _ => throw new UnreachableException(),
     };
 
     public static void Write(Message message, ref RaftWireWriter writer)

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using RaftKv.Commands;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Transactions;
@@ -147,7 +146,6 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         DeleteOperation delete => ExecuteDelete(delete),
         RangeOperation rangeOperation => ExecuteRange(rangeOperation),
         TransactionOperation nested => ExecuteTransaction(nested.Transaction, branchPath),
-        _ => throw new UnreachableException(),
     };
 
     // Like Execute, but skips the reads and builds no response.

@@ -42,7 +42,6 @@ internal sealed class ResponseSizeCalculator
         RangeOperation { Options.CountOnly: true } => 0,
         RangeOperation range => range.Keys.IsSingle ? 1 : range.Limit > 0 ? range.Limit : int.MaxValue,
         TransactionOperation nested => Math.Max(PairsMax(nested.Transaction.SuccessSpan), PairsMax(nested.Transaction.FailureSpan)),
-        _ => 0,
     };
 
     private static long PairsMax(ReadOnlySpan<Operation> branch)
