@@ -221,12 +221,6 @@ internal sealed class ClientWriter(
                 {
                     throw owner.RecordSessionRefusal();
                 }
-                catch (RpcException error) when (error is not UnsentException
-                    && error.Status is { StatusCode: StatusCode.Unknown, Detail: WriteStatusMessages.TooManyRequests })
-                {
-                    // Report an unknown outcome: release 0.1 sends this error even if the write may have been applied. Later ones use another code.
-                    throw new RpcException(new Status(StatusCode.ResourceExhausted, "The server is overloaded."));
-                }
                 catch (RpcException error)
                 {
                     ResendMode resendMode = _slot.DecideResendMode(error.Status.Detail, attempt.MayBeDuplicate);

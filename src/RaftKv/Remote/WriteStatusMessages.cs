@@ -8,7 +8,7 @@ internal static class WriteStatusMessages
     /// <summary>The write was not run, because its session is unknown or cannot be used for it.</summary>
     public const string UnknownSession = "raftkv: the session of the write is not known";
 
-    /// <summary>The write has run and its response is lost. Servers of 0.1 also send this for a transaction that changed nothing.</summary>
+    /// <summary>The write has run and its response is lost.</summary>
     public const string ResponseNotKept =
         "raftkv: the write has run, but its answer was too large to be kept; a transaction may have taken either branch";
 
