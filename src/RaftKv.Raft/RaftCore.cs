@@ -10,8 +10,13 @@ namespace RaftKv.Raft;
 /// </summary>
 /// <remarks>
 /// The caller feeds inputs, takes a Ready whenever <see cref="HasReady"/> is true, and reports completions. It may take several Readys before it
-/// reports the first. The core never blocks, never calls back and holds nothing that must be disposed. If the caller passes each Ready to
+/// reports the first. The core never blocks and holds nothing that must be disposed. If the caller passes each Ready to
 /// <see cref="Return"/>, the core allocates nothing per entry beyond the entry itself.
+/// <para>
+/// The core calls no code of the caller, except the four optional predicates of <see cref="RaftOptions"/>, whose results count as inputs. They run
+/// on the caller's thread, in the middle of a call to the core. So they must not block, feed an input, or take or return a Ready. They may read
+/// <see cref="Role"/>, <see cref="Commit"/> and <see cref="ConfigurationAt"/>, which may reflect only a part of the current input.
+/// </para>
 /// </remarks>
 public sealed class RaftCore
 {

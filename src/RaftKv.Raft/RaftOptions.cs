@@ -137,20 +137,20 @@ public sealed class RaftOptions
 
     /// <summary>
     /// Decides from its payload whether a leader appends a proposal that another member has forwarded. If not, the proposal is rejected with
-    /// <see cref="ProposeStatus.Busy"/>. Use it for a condition that a lagging member cannot check. It must not block or call the core.
+    /// <see cref="ProposeStatus.Busy"/>. Use it for a condition that a lagging member cannot check. It must not block or change the core.
     /// </summary>
     /// <value>Default null, which admits every proposal.</value>
     public Func<ReadOnlyMemory<byte>, bool>? AdmitsForwardedProposal { get; init; }
 
     /// <summary>
     /// Decides whether a leader offers a snapshot to a member that needs entry 1, although the log still has that entry. Use it if the state machine
-    /// was not empty before entry 1. It is not called for a witness, and must not block or call the core.
+    /// was not empty before entry 1. It is not called for a witness, and must not block or change the core.
     /// </summary>
     /// <value>Default null, which sends the log.</value>
     public Func<NodeId, bool>? NeedsInitialSnapshot { get; init; }
 
     /// <summary>
-    /// Decides whether this member may campaign under a configuration that records no disk for it. It must not block or call the core.
+    /// Decides whether this member may campaign under a configuration that records no disk for it. It must not block or change the core.
     /// </summary>
     /// <value>Default null, which allows it, as the initial members of a new group need.</value>
     /// <remarks>
@@ -161,7 +161,7 @@ public sealed class RaftOptions
 
     /// <summary>
     /// Decides whether this member may campaign and become the leader. It still votes and acknowledges entries, and a leader does not step down.
-    /// It must not block or call the core.
+    /// It must not block or change the core. <see cref="RaftCore"/> lists what it may read.
     /// </summary>
     /// <value>Default null, which allows it.</value>
     /// <remarks>Return false on a member whose log or state lacks commands, such as a witness that was removed and added as a full member.</remarks>

@@ -6,13 +6,19 @@ namespace RaftKv.Testing.Tests;
 [Long]
 public sealed class QueueGroupSimulationTests
 {
+    private const int ScenarioCount = 8;
+
     [Fact]
-    public void The_first_scenarios_with_groups_keep_their_order() => Assert.All(
-        Enumerable.Range(1, 1000).Select(static seed => StoreSimulation.Draw((ulong)seed))
-            .Where(static scenario => StoreSimulation.HasWorkload(scenario, "queue-groups")).Take(8),
-        static scenario =>
+    public void The_first_scenarios_with_groups_keep_their_order()
+    {
+        var scenarios = Enumerable.Range(1, 1000).Select(static seed => StoreSimulation.Draw((ulong)seed))
+            .Where(static scenario => StoreSimulation.HasWorkload(scenario, "queue-groups")).Take(ScenarioCount).ToList();
+
+        Assert.Equal(ScenarioCount, scenarios.Count);
+        Assert.All(scenarios, static scenario =>
         {
             TestContext.Current.TestOutputHelper?.WriteLine($"Seed {scenario.Seed}");
             Assert.Null(StoreSimulation.Runner.Run(scenario).Failure);
         });
+    }
 }
