@@ -32,18 +32,22 @@ internal static class OptionsPropertyTable<[DynamicallyAccessedMembers(Dynamical
         Descriptors.Select(
             descriptor => descriptor.Attribute.FindError(namePrefix + descriptor.Name, descriptor.Property.GetValue(options))).OfType<string>();
 
-    /// <summary>Copies each option to the lower layer's option with the same name and type, unless the caller has converted it.</summary>
+    /// <summary>Pairs each option with the lower layer's option of the same name and type. OptionsCopyTests lists those that have none.</summary>
+    public static IEnumerable<(SettingDescriptor Source, SettingDescriptor Target)> MatchOptionsOf<
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TLower>()
+        where TLower : class => Descriptors.Join(
+            OptionsPropertyTable<TLower>.Descriptors, static descriptor => (descriptor.Name, descriptor.Type),
+            static descriptor => (descriptor.Name, descriptor.Type), ValueTuple.Create);
+
+    /// <summary>Copies each option to the lower layer's matching option, unless the caller has converted it.</summary>
     public static TLower CopyMatchingOptionsTo<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TLower>(
         T options, TLower target, params string[] excludedNames)
         where TLower : class
     {
-        foreach ((SettingDescriptor sourceSetting, SettingDescriptor targetSetting) in Descriptors
-            .Where(descriptor => !excludedNames.Contains(descriptor.Name))
-            .Join(
-                OptionsPropertyTable<TLower>.Descriptors, static descriptor => (descriptor.Name, descriptor.Type),
-                static descriptor => (descriptor.Name, descriptor.Type), ValueTuple.Create))
+        foreach ((SettingDescriptor sourceSetting, SettingDescriptor targetSetting) in MatchOptionsOf<TLower>())
         {
-            targetSetting.Property.SetValue(target, sourceSetting.Property.GetValue(options));
+            if (!excludedNames.Contains(sourceSetting.Name))
+                targetSetting.Property.SetValue(target, sourceSetting.Property.GetValue(options));
         }
         return target;
     }
