@@ -9,6 +9,8 @@ public readonly record struct LogPosition(Term Term, LogIndex Index) : IComparab
     /// <summary>The position before the first entry of a fresh log.</summary>
     public static LogPosition Zero => default;
 
+    internal bool CanBelongToEntry => Term.Value >= 0 && Index.Value >= 1;
+
     /// <summary>Compares which of two logs is more up to date, given their last positions.</summary>
     public int CompareTo(LogPosition other) => Term == other.Term ? Index.CompareTo(other.Index) : Term.CompareTo(other.Term);
 

@@ -1,5 +1,5 @@
-using System.Buffers.Binary;
 using RaftKv.Raft;
+using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
@@ -13,10 +13,10 @@ internal static class AppliedIndexFrameCodec
         frames.BeginFrame();
         foreach ((GroupId group, LogIndex appliedIndex) in appliedIndexes)
         {
-            Span<byte> destination = frames.GetSpan(BytesPerGroup);
-            BinaryPrimitives.WriteInt64LittleEndian(destination, group.Value);
-            BinaryPrimitives.WriteInt64LittleEndian(destination[8..], appliedIndex.Value);
-            frames.Advance(BytesPerGroup);
+            RaftWireWriter writer = new(frames.GetSpan(BytesPerGroup));
+            writer.WriteInt64(group.Value);
+            writer.WriteInt64(appliedIndex.Value);
+            frames.Advance(writer.BytesWritten);
         }
         frames.EndFrame(FrameKind.AppliedIndexes);
     }
@@ -27,10 +27,11 @@ internal static class AppliedIndexFrameCodec
         appliedIndexes.Clear();
         if (body.Length % BytesPerGroup != 0)
             return false;
-        for (; body.Length > 0; body = body[BytesPerGroup..])
+        RaftWireReader reader = new(body);
+        while (!reader.IsAtEnd)
         {
-            long group = BinaryPrimitives.ReadInt64LittleEndian(body);
-            long appliedIndex = BinaryPrimitives.ReadInt64LittleEndian(body[8..]);
+            long group = reader.ReadInt64();
+            long appliedIndex = reader.ReadInt64();
             if (group < 0 || appliedIndex < 0)
                 return false;
             appliedIndexes.Add((new GroupId(group), new LogIndex(appliedIndex)));

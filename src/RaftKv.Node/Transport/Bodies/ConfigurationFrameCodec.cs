@@ -1,7 +1,7 @@
-using System.Buffers.Binary;
 using RaftKv.Node.Driver;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
+using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
@@ -12,7 +12,6 @@ namespace RaftKv.Node.Transport;
 internal static class ConfigurationFrameCodec
 {
     private const int FixedFieldsBytes = 17;
-    private const int CommittedFlagOffset = 16;
 
     public static void AddFrame(OutgoingFrameBuffer frames, MemberNotice announcement) =>
         frames.AddFrame(FrameKind.ConfigurationAnnouncement, Encode(announcement));
@@ -21,23 +20,23 @@ internal static class ConfigurationFrameCodec
     {
         byte[] encodedConfiguration = ConfigurationCodec.Encode(announcement.Configuration);
         byte[] body = new byte[FixedFieldsBytes + encodedConfiguration.Length];
-        BinaryPrimitives.WriteInt64LittleEndian(body, announcement.Group.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), announcement.Index.Value);
-        body[CommittedFlagOffset] = announcement.IsCommitted ? (byte)1 : (byte)0;
-        encodedConfiguration.CopyTo(body, FixedFieldsBytes);
+        RaftWireWriter writer = new(body);
+        writer.WriteInt64(announcement.Group.Value);
+        writer.WriteInt64(announcement.Index.Value);
+        writer.WriteBool(announcement.IsCommitted);
+        writer.WriteBytes(encodedConfiguration);
         return body;
     }
 
     /// <summary>Returns null if the body is malformed.</summary>
     public static MemberNotice? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < FixedFieldsBytes)
+        RaftWireReader reader = new(bytes);
+        long group = reader.ReadInt64();
+        long index = reader.ReadInt64();
+        bool isCommitted = reader.ReadBool();
+        if (reader.HasFailed || group < 0 || index < 0 || !ConfigurationCodec.TryDecode(reader.ReadToEnd(), out Configuration configuration))
             return null;
-        long group = BinaryPrimitives.ReadInt64LittleEndian(bytes);
-        long index = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);
-        if (group < 0 || index < 0 || bytes[CommittedFlagOffset] > 1
-            || !ConfigurationCodec.TryDecode(bytes[FixedFieldsBytes..], out Configuration configuration))
-            return null;
-        return new MemberNotice(new GroupId(group), new LogIndex(index), bytes[CommittedFlagOffset] == 1, configuration);
+        return new MemberNotice(new GroupId(group), new LogIndex(index), isCommitted, configuration);
     }
 }

@@ -1,8 +1,8 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Notices;
 using RaftKv.Raft;
+using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
@@ -25,28 +25,28 @@ internal static class ConsistencyCheckFrameCodec
 
     public static void Write(IBufferWriter<byte> frames, AttestationNotice message)
     {
-        int length = HeaderBytes + message.Digest.Length;
-        Span<byte> body = frames.GetSpan(length);
+        RaftWireWriter writer = new(frames.GetSpan(HeaderBytes + message.Digest.Length));
         SliceNotice? memberDigest = message as SliceNotice;
-        body[0] = memberDigest is null ? MajorityDigestKind : MemberDigestKind;
-        BinaryPrimitives.WriteInt64LittleEndian(body[1..], message.Group.Value);
-        LogPositionCodec.Encode(body[9..], message.Position);
-        BinaryPrimitives.WriteInt64LittleEndian(body[25..], memberDigest?.Incarnation ?? 0);
-        message.Digest.Span.CopyTo(body[HeaderBytes..]);
-        frames.Advance(length);
+        writer.WriteByte(memberDigest is null ? MajorityDigestKind : MemberDigestKind);
+        writer.WriteInt64(message.Group.Value);
+        writer.WriteLogPosition(message.Position);
+        writer.WriteInt64(memberDigest?.Incarnation ?? 0);
+        writer.WriteBytes(message.Digest.Span);
+        frames.Advance(writer.BytesWritten);
     }
 
     /// <summary>Decodes a body and copies the digest. Returns null if the body is malformed.</summary>
     public static AttestationNotice? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length is < HeaderBytes or > HeaderBytes + SliceDigest.BytesMax)
+        RaftWireReader reader = new(bytes);
+        byte kind = reader.ReadByte();
+        long group = reader.ReadInt64();
+        LogPosition position = reader.ReadLogPosition();
+        long incarnation = reader.ReadInt64();
+        if (reader.HasFailed || group < 0 || !position.CanBelongToEntry || reader.RemainingLength > SliceDigest.BytesMax)
             return null;
-        long group = BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]);
-        long incarnation = BinaryPrimitives.ReadInt64LittleEndian(bytes[25..]);
-        if (group < 0 || LogPositionCodec.Decode(bytes[9..]) is not { } position)
-            return null;
-        byte[] digest = bytes[HeaderBytes..].ToArray();
-        return bytes[0] switch
+        byte[] digest = reader.ReadToEnd().ToArray();
+        return kind switch
         {
             MemberDigestKind => new SliceNotice(new GroupId(group), position, incarnation, digest),
             MajorityDigestKind when digest.Length > 0 && incarnation == 0 => new VerdictNotice(new GroupId(group), position, digest),

@@ -1,5 +1,5 @@
-using System.Buffers.Binary;
 using RaftKv.Raft;
+using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
@@ -14,19 +14,18 @@ internal static class DatagramFrameCodec
     public static void AddFrame(OutgoingFrameBuffer frames, GroupId group, ReadOnlySpan<byte> datagram)
     {
         frames.BeginFrame();
-        Span<byte> body = frames.GetSpan(HeaderBytes + datagram.Length);
-        BinaryPrimitives.WriteInt64LittleEndian(body, group.Value);
-        datagram.CopyTo(body[HeaderBytes..]);
-        frames.Advance(HeaderBytes + datagram.Length);
+        RaftWireWriter writer = new(frames.GetSpan(HeaderBytes + datagram.Length));
+        writer.WriteInt64(group.Value);
+        writer.WriteBytes(datagram);
+        frames.Advance(writer.BytesWritten);
         frames.EndFrame(FrameKind.Datagram);
     }
 
     /// <summary>Decodes a body and copies the datagram. Returns null if the body is malformed.</summary>
     public static (GroupId Group, byte[] Datagram)? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length is < HeaderBytes or > HeaderBytes + DatagramBytesMax)
-            return null;
-        long group = BinaryPrimitives.ReadInt64LittleEndian(bytes);
-        return group < 0 ? null : (new GroupId(group), bytes[HeaderBytes..].ToArray());
+        RaftWireReader reader = new(bytes);
+        long group = reader.ReadInt64();
+        return reader.HasFailed || group < 0 || reader.RemainingLength > DatagramBytesMax ? null : (new GroupId(group), reader.ReadToEnd().ToArray());
     }
 }

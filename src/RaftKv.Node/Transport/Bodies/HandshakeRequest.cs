@@ -1,7 +1,6 @@
 using System.Buffers;
-using System.Buffers.Binary;
-using System.Text;
 using RaftKv.Raft;
+using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
@@ -59,59 +58,46 @@ internal sealed class HandshakeRequest
 
     public byte[] Encode()
     {
-        int identityOffset = FixedFieldsBytes + ClusterId.Length + 1 + AdvertisedAddress.Length + LogFormatRangeCodec.EncodedSize;
-        byte[] body = new byte[identityOffset + MemberIdentityInfo.EncodedSize(IdentityInfo)];
-        BinaryPrimitives.WriteInt64LittleEndian(body, From.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), To.Value);
-        body[16] = WireVersionMin;
-        body[17] = WireVersionMax;
-        body[18] = FeatureFlags;
-        body[19] = (byte)Purpose;
-        body[20] = (byte)ClusterId.Length;
-        Encoding.ASCII.GetBytes(ClusterId, body.AsSpan(FixedFieldsBytes));
-        Span<byte> bytesAfterClusterId = body.AsSpan(FixedFieldsBytes + ClusterId.Length);
-        bytesAfterClusterId[0] = (byte)AdvertisedAddress.Length;
-        Encoding.ASCII.GetBytes(AdvertisedAddress, bytesAfterClusterId[1..]);
-        LogFormatRangeCodec.Encode(bytesAfterClusterId[(1 + AdvertisedAddress.Length)..], SupportedLogFormats);
-        MemberIdentityInfo.Encode(body.AsSpan(identityOffset), IdentityInfo);
+        byte[] body = new byte[
+            FixedFieldsBytes + ClusterId.Length + 1 + AdvertisedAddress.Length + LogFormatRangeCodec.EncodedSize
+            + MemberIdentityInfo.EncodedSize(IdentityInfo)];
+        RaftWireWriter writer = new(body);
+        writer.WriteInt64(From.Value);
+        writer.WriteInt64(To.Value);
+        writer.WriteByte(WireVersionMin);
+        writer.WriteByte(WireVersionMax);
+        writer.WriteByte(FeatureFlags);
+        writer.WriteByte((byte)Purpose);
+        writer.WriteShortAscii(ClusterId);
+        writer.WriteShortAscii(AdvertisedAddress);
+        LogFormatRangeCodec.Write(ref writer, SupportedLogFormats);
+        IdentityInfo?.Write(ref writer);
         return body;
     }
 
     /// <summary>Returns null if the body is malformed.</summary>
     public static HandshakeRequest? Decode(in ReadOnlySequence<byte> body)
     {
-        if (body.Length is < FixedFieldsBytes or > BodyBytesMax)
+        if (body.Length > BodyBytesMax)
             return null;
-        byte[] bytes = body.ToArray();
-        long senderId = BinaryPrimitives.ReadInt64LittleEndian(bytes);
-        long recipientId = BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(8));
-        int clusterIdLength = bytes[20];
-        bool isForAnyMember = recipientId == 0
-            && (ConnectionPurpose)bytes[19] is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator;
-        if (clusterIdLength > bytes.Length - FixedFieldsBytes || senderId < 1 || (recipientId < 1 && !isForAnyMember) || bytes[16] > bytes[17])
-            return null;
-        ReadOnlySpan<byte> bytesAfterClusterId = bytes.AsSpan(FixedFieldsBytes + clusterIdLength);
-        int addressLength = bytesAfterClusterId.IsEmpty ? 0 : bytesAfterClusterId[0];
-        if (addressLength > 0 && addressLength >= bytesAfterClusterId.Length)
-            return null;
-        ReadOnlySpan<byte> bytesAfterAddress = bytesAfterClusterId.IsEmpty ? bytesAfterClusterId : bytesAfterClusterId[(1 + addressLength)..];
-        if (LogFormatRangeCodec.Decode(bytesAfterAddress) is not { } logFormats)
-            return null;
-        if (!MemberIdentityInfo.TryDecode(bytesAfterAddress.IsEmpty ? bytesAfterAddress : bytesAfterAddress[LogFormatRangeCodec.EncodedSize..],
-            out MemberIdentityInfo? identityInfo))
-            return null;
-        return new HandshakeRequest
+        RaftWireReader reader = new(body.ToArray());
+        HandshakeRequest hello = new()
         {
-            ClusterId = Encoding.ASCII.GetString(bytes.AsSpan(FixedFieldsBytes, clusterIdLength)),
-            From = new NodeId(senderId),
-            To = new NodeId(recipientId),
-            WireVersionMin = bytes[16],
-            WireVersionMax = bytes[17],
-            FeatureFlags = bytes[18],
-            Purpose = (ConnectionPurpose)bytes[19],
-            AdvertisedAddress = addressLength == 0 ? "" : Encoding.ASCII.GetString(bytesAfterClusterId.Slice(1, addressLength)),
-            SupportedLogFormats = logFormats,
-            IdentityInfo = identityInfo,
+            From = new NodeId(reader.ReadInt64()),
+            To = new NodeId(reader.ReadInt64()),
+            WireVersionMin = reader.ReadByte(),
+            WireVersionMax = reader.ReadByte(),
+            FeatureFlags = reader.ReadByte(),
+            Purpose = (ConnectionPurpose)reader.ReadByte(),
+            ClusterId = reader.ReadShortAscii(),
+            AdvertisedAddress = reader.IsAtEnd ? "" : reader.ReadShortAscii(),
+            SupportedLogFormats = LogFormatRangeCodec.Read(ref reader),
+            IdentityInfo = MemberIdentityInfo.Read(ref reader),
         };
+        bool isForAnyMember =
+            hello is { To.Value: 0, Purpose: ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator };
+        bool isValid = !reader.HasFailed && hello.From.Value >= 1 && (hello.To.Value >= 1 || isForAnyMember)
+            && hello.WireVersionMin <= hello.WireVersionMax && hello.SupportedLogFormats.IsValid;
+        return isValid ? hello : null;
     }
 }

@@ -1,4 +1,5 @@
 using RaftKv.Raft;
+using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
@@ -19,22 +20,22 @@ internal readonly record struct HandshakeResponse(
     public byte[] Encode()
     {
         byte[] body = new byte[FixedFieldsBytes + LogFormatRangeCodec.EncodedSize + MemberIdentityInfo.EncodedSize(IdentityInfo)];
-        (body[0], body[1]) = (WireVersion, FeatureFlags);
-        LogFormatRangeCodec.Encode(body.AsSpan(FixedFieldsBytes), SupportedLogFormats);
-        MemberIdentityInfo.Encode(body.AsSpan(FixedFieldsBytes + LogFormatRangeCodec.EncodedSize), IdentityInfo);
+        RaftWireWriter writer = new(body);
+        writer.WriteByte(WireVersion);
+        writer.WriteByte(FeatureFlags);
+        LogFormatRangeCodec.Write(ref writer, SupportedLogFormats);
+        IdentityInfo?.Write(ref writer);
         return body;
     }
 
     /// <summary>Returns null if the body is malformed or has a version that this node does not support.</summary>
     public static HandshakeResponse? Decode(ReadOnlySpan<byte> body)
     {
-        if (body.Length < FixedFieldsBytes || body[0] is < WireFormat.VersionMin or > WireFormat.VersionMax)
-            return null;
-        ReadOnlySpan<byte> remainingBytes = body[FixedFieldsBytes..];
-        return LogFormatRangeCodec.Decode(remainingBytes) is { } formats
-            && MemberIdentityInfo.TryDecode(
-                remainingBytes.IsEmpty ? remainingBytes : remainingBytes[LogFormatRangeCodec.EncodedSize..], out MemberIdentityInfo? info)
-                ? new HandshakeResponse(body[0], body[1], formats, info)
-                : null;
+        RaftWireReader reader = new(body);
+        HandshakeResponse welcome = new(
+            WireVersion: reader.ReadByte(), FeatureFlags: reader.ReadByte(),
+            LogFormatRangeCodec.Read(ref reader), MemberIdentityInfo.Read(ref reader));
+        bool isSupported = welcome.WireVersion is >= WireFormat.VersionMin and <= WireFormat.VersionMax;
+        return !reader.HasFailed && isSupported && welcome.SupportedLogFormats.IsValid ? welcome : null;
     }
 }

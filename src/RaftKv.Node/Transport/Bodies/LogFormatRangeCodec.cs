@@ -1,5 +1,5 @@
-using System.Buffers.Binary;
 using RaftKv.Raft;
+using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
@@ -11,24 +11,16 @@ internal static class LogFormatRangeCodec
 {
     public const int EncodedSize = 4 * sizeof(ushort);
 
-    public static void Encode(Span<byte> destination, LogFormatRange formats)
+    public static void Write(ref RaftWireWriter writer, LogFormatRange formats)
     {
-        BinaryPrimitives.WriteUInt16LittleEndian(destination, (ushort)formats.Min.Library);
-        BinaryPrimitives.WriteUInt16LittleEndian(destination[2..], (ushort)formats.Min.Machine);
-        BinaryPrimitives.WriteUInt16LittleEndian(destination[4..], (ushort)formats.Max.Library);
-        BinaryPrimitives.WriteUInt16LittleEndian(destination[6..], (ushort)formats.Max.Machine);
+        writer.WriteUInt16((ushort)formats.Min.Library);
+        writer.WriteUInt16((ushort)formats.Min.Machine);
+        writer.WriteUInt16((ushort)formats.Max.Library);
+        writer.WriteUInt16((ushort)formats.Max.Machine);
     }
 
-    /// <summary>Reads the field from the rest of a body. Returns null if it is not a valid range.</summary>
-    public static LogFormatRange? Decode(ReadOnlySpan<byte> source)
-    {
-        if (source.IsEmpty)
-            return LogFormatRange.First;
-        if (source.Length < EncodedSize)
-            return null;
-        LogFormatRange formats = new(
-            new LogFormat(BinaryPrimitives.ReadUInt16LittleEndian(source), BinaryPrimitives.ReadUInt16LittleEndian(source[2..])),
-            new LogFormat(BinaryPrimitives.ReadUInt16LittleEndian(source[4..]), BinaryPrimitives.ReadUInt16LittleEndian(source[6..])));
-        return formats.IsValid ? formats : null;
-    }
+    /// <summary>Reads the field, unless the body ends before it. The caller checks whether the range is valid.</summary>
+    public static LogFormatRange Read(ref RaftWireReader reader) => reader.IsAtEnd
+        ? LogFormatRange.First
+        : new(new LogFormat(reader.ReadUInt16(), reader.ReadUInt16()), new LogFormat(reader.ReadUInt16(), reader.ReadUInt16()));
 }

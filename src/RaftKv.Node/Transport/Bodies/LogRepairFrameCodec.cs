@@ -1,9 +1,9 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Notices;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
+using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
@@ -36,12 +36,16 @@ internal static class LogRepairFrameCodec
             RepairAnswer response => (ResponseKind, response.Hole),
             _ => (WaitKind, (LogHole?)null),
         };
-        Span<byte> header = frames.GetSpan(HeaderBytes + MissingRangeBytes);
-        header[0] = kind;
-        BinaryPrimitives.WriteInt64LittleEndian(header[1..], message.Group.Value);
+        RaftWireWriter writer = new(frames.GetSpan(HeaderBytes + MissingRangeBytes));
+        writer.WriteByte(kind);
+        writer.WriteInt64(message.Group.Value);
         if (hole is { } missingRange)
-            WriteMissingRange(header[HeaderBytes..], missingRange);
-        frames.Advance(HeaderBytes + (hole is null ? 0 : MissingRangeBytes));
+        {
+            writer.WriteInt64(missingRange.First.Value);
+            writer.WriteInt64(missingRange.Last.Value);
+            writer.WriteLogPosition(missingRange.Anchor);
+        }
+        frames.Advance(writer.BytesWritten);
         if (message is RepairAnswer repairResponse)
         {
             foreach (Entry entry in repairResponse.Entries.Span)
@@ -52,64 +56,50 @@ internal static class LogRepairFrameCodec
     /// <summary>Decodes a body and copies the payloads. Returns null if the body is malformed.</summary>
     public static RepairNotice? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < HeaderBytes || BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]) is < 0)
-            return null;
-        GroupId group = new(BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]));
-        byte kind = bytes[0];
-        bytes = bytes[HeaderBytes..];
-        if (kind == WaitKind)
-            return bytes.IsEmpty ? new RepairWait(group) : null;
-        if (kind is not (RequestKind or ResponseKind) || bytes.Length < MissingRangeBytes || ReadMissingRange(bytes) is not { } hole)
-            return null;
-        bytes = bytes[MissingRangeBytes..];
-        if (kind == RequestKind)
-            return bytes.IsEmpty ? new RepairAsk(group, hole) : null;
-        return TryReadEntries(bytes, out List<Entry> entries) ? new RepairAnswer(group, hole, entries.ToArray()) : null;
+        RaftWireReader reader = new(bytes);
+        byte kind = reader.ReadByte();
+        GroupId group = new(reader.ReadInt64());
+        RepairNotice? notice = kind switch
+        {
+            WaitKind => new RepairWait(group),
+            RequestKind when ReadMissingRange(ref reader) is { } hole => new RepairAsk(group, hole),
+            ResponseKind when ReadMissingRange(ref reader) is { } hole && ReadEntries(ref reader) is { } entries =>
+                new RepairAnswer(group, hole, entries),
+            _ => null,
+        };
+        return reader.HasFailed || !reader.IsAtEnd || group.Value < 0 ? null : notice;
     }
 
     private static void Add(IBufferWriter<byte> frames, Entry entry)
     {
-        int length = EntryHeaderBytes + entry.Payload.Length;
-        Span<byte> bytes = frames.GetSpan(length);
-        LogPositionCodec.Encode(bytes, entry.Position);
-        bytes[LogPositionCodec.EncodedSize] = (byte)entry.Kind;
-        BinaryPrimitives.WriteInt32LittleEndian(bytes[17..], entry.Payload.Length);
-        entry.Payload.Span.CopyTo(bytes[EntryHeaderBytes..]);
-        frames.Advance(length);
+        RaftWireWriter writer = new(frames.GetSpan(EntryHeaderBytes + entry.Payload.Length));
+        writer.WriteLogPosition(entry.Position);
+        writer.WriteByte((byte)entry.Kind);
+        writer.WriteLengthPrefixedBytes(entry.Payload.Span);
+        frames.Advance(writer.BytesWritten);
     }
 
-    private static void WriteMissingRange(Span<byte> bytes, LogHole hole)
+    private static LogHole? ReadMissingRange(ref RaftWireReader reader)
     {
-        BinaryPrimitives.WriteInt64LittleEndian(bytes, hole.First.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes[8..], hole.Last.Value);
-        LogPositionCodec.Encode(bytes[16..], hole.Anchor);
-    }
-
-    private static LogHole? ReadMissingRange(ReadOnlySpan<byte> bytes)
-    {
-        long firstIndex = BinaryPrimitives.ReadInt64LittleEndian(bytes);
-        long lastIndex = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);
-        if (firstIndex < 1 || lastIndex < firstIndex || LogPositionCodec.Decode(bytes[16..]) is not { } anchor)
+        long firstIndex = reader.ReadInt64();
+        long lastIndex = reader.ReadInt64();
+        LogPosition anchor = reader.ReadLogPosition();
+        if (firstIndex < 1 || lastIndex < firstIndex || !anchor.CanBelongToEntry)
             return null;
         bool isAnchorValid = anchor.Index.Value >= lastIndex && anchor.Index.Value - lastIndex <= 1;
         return isAnchorValid ? new LogHole(new LogIndex(firstIndex), new LogIndex(lastIndex), anchor) : null;
     }
 
-    private static bool TryReadEntries(ReadOnlySpan<byte> bytes, out List<Entry> entries)
+    private static Entry[]? ReadEntries(ref RaftWireReader reader)
     {
-        entries = [];
-        while (!bytes.IsEmpty)
+        List<Entry> entries = [];
+        while (!reader.IsAtEnd)
         {
-            if (bytes.Length < EntryHeaderBytes || LogPositionCodec.Decode(bytes) is not { } position)
-                return false;
-            EntryKind kind = (EntryKind)bytes[LogPositionCodec.EncodedSize];
-            int length = BinaryPrimitives.ReadInt32LittleEndian(bytes[17..]);
-            bytes = bytes[EntryHeaderBytes..];
-            if (!Enum.IsDefined(kind) || length < 0 || length > bytes.Length)
-                return false;
-            entries.Add(new Entry(position, kind, bytes[..length].ToArray()));
-            bytes = bytes[length..];
+            Entry entry = new(reader.ReadLogPosition(), (EntryKind)reader.ReadByte(), reader.ReadLengthPrefixedBytes());
+            if (reader.HasFailed || !entry.Position.CanBelongToEntry || !Enum.IsDefined(entry.Kind))
+                return null;
+            entries.Add(entry);
         }
-        return true;
+        return [.. entries];
     }
 }

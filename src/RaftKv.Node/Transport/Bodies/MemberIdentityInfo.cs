@@ -1,5 +1,5 @@
-using System.Buffers.Binary;
 using RaftKv.Raft;
+using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
@@ -49,47 +49,48 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
     public static int EncodedSize(MemberIdentityInfo? info) =>
         info is null ? 0 : FixedFieldsBytes + info.Groups.Count * BytesPerGroup + TrailerBytes;
 
-    public static void Encode(Span<byte> destination, MemberIdentityInfo? info)
+    public static void Encode(Span<byte> destination, MemberIdentityInfo info)
     {
-        if (info is null)
-            return;
-        BinaryPrimitives.WriteInt64LittleEndian(destination, info.ProcessInstanceId);
-        destination[sizeof(long)] = checked((byte)info.Groups.Count);
-        destination = destination[FixedFieldsBytes..];
-        foreach (GroupIdentityInfo groupInfo in info.Groups)
-        {
-            BinaryPrimitives.WriteInt64LittleEndian(destination, groupInfo.Group.Value);
-            BinaryPrimitives.WriteInt64LittleEndian(destination[8..], groupInfo.Identity);
-            BinaryPrimitives.WriteInt64LittleEndian(destination[16..], groupInfo.Incarnation);
-            destination = destination[BytesPerGroup..];
-        }
-        BinaryPrimitives.WriteInt64LittleEndian(destination, info.OriginsDigest);
-        BinaryPrimitives.WriteInt64LittleEndian(destination[sizeof(long)..], info.Sequence);
+        RaftWireWriter writer = new(destination);
+        info.Write(ref writer);
     }
 
-    /// <summary>Reads the statement that follows the formats, or null if there is none. Returns false if it is truncated.</summary>
+    public void Write(ref RaftWireWriter writer)
+    {
+        writer.WriteInt64(ProcessInstanceId);
+        writer.WriteByte(checked((byte)Groups.Count));
+        foreach (GroupIdentityInfo groupInfo in Groups)
+        {
+            writer.WriteInt64(groupInfo.Group.Value);
+            writer.WriteInt64(groupInfo.Identity);
+            writer.WriteInt64(groupInfo.Incarnation);
+        }
+        writer.WriteInt64(OriginsDigest);
+        writer.WriteInt64(Sequence);
+    }
+
+    /// <summary>Reads a statement, or null if the source is empty. Returns false if it is truncated.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> source, out MemberIdentityInfo? info)
     {
-        info = null;
-        if (source.IsEmpty)
-            return true;
-        if (source.Length < FixedFieldsBytes || source.Length < FixedFieldsBytes + source[sizeof(long)] * BytesPerGroup)
-            return false;
-        GroupIdentityInfo[] groups = new GroupIdentityInfo[source[sizeof(long)]];
+        RaftWireReader reader = new(source);
+        info = Read(ref reader);
+        return !reader.HasFailed;
+    }
+
+    /// <summary>Reads the statement that follows the formats. Returns null if there is none, or if the reader fails.</summary>
+    public static MemberIdentityInfo? Read(ref RaftWireReader reader)
+    {
+        if (reader.IsAtEnd)
+            return null;
+        long processInstanceId = reader.ReadInt64();
+        GroupIdentityInfo[] groups = new GroupIdentityInfo[reader.ReadByte()];
         for (int i = 0; i < groups.Length; i++)
+            groups[i] = new GroupIdentityInfo(new GroupId(reader.ReadInt64()), Identity: reader.ReadInt64(), Incarnation: reader.ReadInt64());
+        // The statement of an unsupported release ends earlier. It must be readable, so that the refusal can give that reason.
+        return reader.HasFailed ? null : new MemberIdentityInfo(processInstanceId, groups)
         {
-            ReadOnlySpan<byte> encodedGroup = source[(FixedFieldsBytes + i * BytesPerGroup)..];
-            groups[i] = new GroupIdentityInfo(
-                new GroupId(BinaryPrimitives.ReadInt64LittleEndian(encodedGroup)),
-                BinaryPrimitives.ReadInt64LittleEndian(encodedGroup[8..]),
-                BinaryPrimitives.ReadInt64LittleEndian(encodedGroup[16..]));
-        }
-        ReadOnlySpan<byte> trailer = source[(FixedFieldsBytes + groups.Length * BytesPerGroup)..];
-        info = new MemberIdentityInfo(BinaryPrimitives.ReadInt64LittleEndian(source), groups)
-        {
-            OriginsDigest = BinaryPrimitives.TryReadInt64LittleEndian(trailer, out long digest) ? digest : 0,
-            Sequence = trailer.Length >= TrailerBytes ? BinaryPrimitives.ReadInt64LittleEndian(trailer[sizeof(long)..]) : 0,
+            OriginsDigest = reader.RemainingLength < sizeof(long) ? 0 : reader.ReadInt64(),
+            Sequence = reader.RemainingLength < sizeof(long) ? 0 : reader.ReadInt64(),
         };
-        return true;
     }
 }

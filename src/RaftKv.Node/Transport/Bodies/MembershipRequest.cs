@@ -1,6 +1,5 @@
-using System.Buffers.Binary;
-using System.Text;
 using RaftKv.Raft;
+using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
@@ -23,25 +22,27 @@ internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
     {
         string address = Change.Address ?? "";
         byte[] body = new byte[FixedFieldsBytes + address.Length];
-        BinaryPrimitives.WriteInt64LittleEndian(body, Group.Value);
-        body[8] = Change.WireKindWithFlags;
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(9), Change.Node.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(17), Change.ReplacedNode.Value);
-        body[25] = (byte)address.Length;
-        Encoding.ASCII.GetBytes(address, body.AsSpan(FixedFieldsBytes));
+        RaftWireWriter writer = new(body);
+        writer.WriteInt64(Group.Value);
+        writer.WriteByte(Change.WireKindWithFlags);
+        writer.WriteInt64(Change.Node.Value);
+        writer.WriteInt64(Change.ReplacedNode.Value);
+        writer.WriteShortAscii(address);
         return body;
     }
 
     /// <summary>Returns null if the body is malformed.</summary>
     public static MembershipRequest? Decode(ReadOnlySpan<byte> body)
     {
-        if (body.Length < FixedFieldsBytes || body.Length != FixedFieldsBytes + body[25])
+        RaftWireReader reader = new(body);
+        long group = reader.ReadInt64();
+        byte kind = reader.ReadByte();
+        NodeId node = new(reader.ReadInt64());
+        NodeId replacedMember = new(reader.ReadInt64());
+        string address = reader.ReadShortAscii();
+        if (reader.HasFailed || !reader.IsAtEnd || group < 0)
             return null;
-        long group = BinaryPrimitives.ReadInt64LittleEndian(body);
-        NodeId node = new(BinaryPrimitives.ReadInt64LittleEndian(body[9..]));
-        NodeId replacedMember = new(BinaryPrimitives.ReadInt64LittleEndian(body[17..]));
-        string? address = body[25] == 0 ? null : Encoding.ASCII.GetString(body[FixedFieldsBytes..]);
-        MembershipChange? change = MembershipChange.FromWire(body[8], node, address, replacedMember);
-        return group < 0 || change is null ? null : new MembershipRequest(new GroupId(group), change);
+        MembershipChange? change = MembershipChange.FromWire(kind, node, address.Length == 0 ? null : address, replacedMember);
+        return change is null ? null : new MembershipRequest(new GroupId(group), change);
     }
 }

@@ -1,6 +1,6 @@
-using System.Buffers.Binary;
 using System.Text;
 using RaftKv.Raft;
+using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
@@ -21,26 +21,22 @@ internal sealed record MembershipResponse(MembershipResponseStatus Status, NodeI
     public byte[] Encode()
     {
         byte[] reason = Encoding.UTF8.GetBytes(Reason);
-        int reasonOffset = FixedFieldsBytes + LeaderAddress.Length;
-        byte[] body = new byte[Math.Min(BodyBytesMax, reasonOffset + reason.Length)];
-        body[0] = (byte)Status;
-        BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(1), Leader.Value);
-        body[9] = (byte)LeaderAddress.Length;
-        Encoding.ASCII.GetBytes(LeaderAddress, body.AsSpan(FixedFieldsBytes));
-        reason.AsSpan(0, body.Length - reasonOffset).CopyTo(body.AsSpan(reasonOffset));
+        byte[] body = new byte[Math.Min(BodyBytesMax, FixedFieldsBytes + LeaderAddress.Length + reason.Length)];
+        RaftWireWriter writer = new(body);
+        writer.WriteByte((byte)Status);
+        writer.WriteInt64(Leader.Value);
+        writer.WriteShortAscii(LeaderAddress);
+        writer.WriteBytes(reason.AsSpan(0, body.Length - writer.BytesWritten));
         return body;
     }
 
     /// <summary>Returns null if the body is malformed.</summary>
     public static MembershipResponse? Decode(ReadOnlySpan<byte> body)
     {
-        if (body.Length < FixedFieldsBytes || body.Length < FixedFieldsBytes + body[9] || !Enum.IsDefined((MembershipResponseStatus)body[0]))
-            return null;
-        long leader = BinaryPrimitives.ReadInt64LittleEndian(body[1..]);
-        return leader < 0 ? null : new MembershipResponse(
-            (MembershipResponseStatus)body[0],
-            new NodeId(leader),
-            Encoding.ASCII.GetString(body.Slice(FixedFieldsBytes, body[9])),
-            Encoding.UTF8.GetString(body[(FixedFieldsBytes + body[9])..]));
+        RaftWireReader reader = new(body);
+        MembershipResponse response = new(
+            (MembershipResponseStatus)reader.ReadByte(), new NodeId(reader.ReadInt64()), LeaderAddress: reader.ReadShortAscii(),
+            Reason: Encoding.UTF8.GetString(reader.ReadToEnd()));
+        return reader.HasFailed || !Enum.IsDefined(response.Status) || response.Leader.Value < 0 ? null : response;
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Text;
 
 namespace RaftKv.Raft.Messages;
 
@@ -22,6 +23,12 @@ internal ref struct RaftWireReader(ReadOnlySpan<byte> source)
         byte value = ReadByte();
         HasFailed |= value > 1;
         return value == 1;
+    }
+
+    public ushort ReadUInt16()
+    {
+        ReadOnlySpan<byte> bytes = Take(sizeof(ushort));
+        return bytes.IsEmpty ? (ushort)0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes);
     }
 
     public int ReadCount(int itemBytesMin)
@@ -67,6 +74,11 @@ internal ref struct RaftWireReader(ReadOnlySpan<byte> source)
 
     /// <summary>Skips length-prefixed bytes, and returns their length.</summary>
     public int SkipLengthPrefixedBytes() => Take(ReadCount(1)).Length;
+
+    /// <summary>Reads ASCII text with a length prefix of one byte.</summary>
+    public string ReadShortAscii() => Encoding.ASCII.GetString(Take(ReadByte()));
+
+    public ReadOnlySpan<byte> ReadToEnd() => Take(RemainingLength);
 
     private ReadOnlySpan<byte> Take(int length)
     {

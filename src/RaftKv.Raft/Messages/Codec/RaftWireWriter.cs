@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Text;
 
 namespace RaftKv.Raft.Messages;
 
@@ -12,6 +13,12 @@ internal ref struct RaftWireWriter(Span<byte> destination)
     public void WriteByte(byte value) => _destination[BytesWritten++] = value;
 
     public void WriteBool(bool value) => WriteByte(value ? (byte)1 : (byte)0);
+
+    public void WriteUInt16(ushort value)
+    {
+        BinaryPrimitives.WriteUInt16LittleEndian(_destination[BytesWritten..], value);
+        BytesWritten += sizeof(ushort);
+    }
 
     public void WriteCount(int value)
     {
@@ -34,6 +41,17 @@ internal ref struct RaftWireWriter(Span<byte> destination)
     public void WriteLengthPrefixedBytes(ReadOnlySpan<byte> bytes)
     {
         WriteCount(bytes.Length);
+        WriteBytes(bytes);
+    }
+
+    public void WriteShortAscii(string text)
+    {
+        WriteByte((byte)text.Length);
+        BytesWritten += Encoding.ASCII.GetBytes(text, _destination[BytesWritten..]);
+    }
+
+    public void WriteBytes(ReadOnlySpan<byte> bytes)
+    {
         bytes.CopyTo(_destination[BytesWritten..]);
         BytesWritten += bytes.Length;
     }
