@@ -30,6 +30,26 @@ public sealed class DnsPtrQueryTests
         Assert.Equal(["node.test", "a.etcd.test"], names);
     }
 
+    [Theory]
+    [InlineData("shop_etcd_1")]
+    [InlineData("xn--bcher-kva")]
+    public async Task A_name_is_spelled_as_in_a_certificate(string label)
+    {
+        byte[] name = [(byte)label.Length, .. Encoding.ASCII.GetBytes(label), 4, .. "test"u8, 0];
+        byte[] record = [0xC0, 12, 0, 12, 0, 1, 0, 0, 0, 9, 0, (byte)name.Length, .. name];
+
+        Assert.Equal([$"{label}.test", $"{label}.test"], await QueryAsync("10.1.2.3", query => Response(query, [.. record, .. record])));
+    }
+
+    [Fact]
+    public void A_server_that_does_not_respond_yields_no_names()
+    {
+        RequireCustomPorts();
+        using UdpClient server = new(new IPEndPoint(IPAddress.Loopback, 0));
+
+        Assert.Empty(DnsPtrQuery.Resolve((IPEndPoint)server.Client.LocalEndPoint!, IPAddress.Parse("10.1.2.3"), TimeSpan.FromMilliseconds(20)));
+    }
+
     [Fact]
     public async Task A_truncated_looping_or_mismatched_response_yields_no_names()
     {
@@ -42,6 +62,7 @@ public sealed class DnsPtrQueryTests
     [Fact]
     public async Task A_truncated_response_is_requested_again_over_TCP()
     {
+        RequireCustomPorts();
         // The test needs the same port for TCP and UDP, and the reservation itself holds the first UDP port of the block.
         using TcpListener listener = new(IPAddress.Loopback, FreePorts.ReserveBlock() + 1);
         listener.Start();
@@ -66,16 +87,24 @@ public sealed class DnsPtrQueryTests
     private static Task OnThread(Action serve) =>
         Task.Factory.StartNew(serve, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
+    // The server never makes this query on Windows, which has no /etc/resolv.conf.
+    private static void RequireCustomPorts() => Assert.SkipWhen(OperatingSystem.IsWindows(), "The resolver of Windows queries only port 53.");
+
     private static async Task<IReadOnlyList<string>> QueryAsync(string address, Func<byte[], byte[]> respond, int port = 0)
     {
+        RequireCustomPorts();
         using UdpClient server = new(new IPEndPoint(IPAddress.Loopback, port));
+        IPEndPoint endPoint = (IPEndPoint)server.Client.LocalEndPoint!;
+        // The resolver repeats a query whose response is invalid. An empty datagram stops the server.
         Task served = OnThread(() =>
         {
             IPEndPoint? client = null;
-            byte[] response = respond(server.Receive(ref client));
-            server.Send(response, client);
+            while (server.Receive(ref client) is [_, ..] query)
+                server.Send(respond(query), client);
         });
-        IReadOnlyList<string> names = DnsPtrQuery.Resolve((IPEndPoint)server.Client.LocalEndPoint!, IPAddress.Parse(address), Until.WaitLimit);
+        IReadOnlyList<string> names = [];
+        await OnThread(() => names = DnsPtrQuery.Resolve(endPoint, IPAddress.Parse(address), Until.WaitLimit));
+        await server.SendAsync(ReadOnlyMemory<byte>.Empty, endPoint);
         await served.WaitAsync(Until.WaitLimit);
         return names;
     }
