@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net.ServerSentEvents;
 using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -19,8 +20,6 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
     private const int WatchBatchBytesMax = 64 * 1024;
 
     private static readonly TimeSpan StreamLifetime = TimeSpan.FromSeconds(30);
-    private static readonly byte[] ServerSentEventPrefix = "data: "u8.ToArray();
-    private static readonly byte[] ServerSentEventSuffix = "\n\n"u8.ToArray();
 
     private readonly WatchResumptionTracker _resumptionTracker = new(time);
 
@@ -48,6 +47,7 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         try
         {
             // Clear the ID. Otherwise the browser would send it again after a broken connection, and get changes twice.
+            // SseFormatter cannot write an ID alone. It adds an empty data field, which the page would receive as a message.
             if (isResuming)
                 await context.Response.WriteAsync("id:\n\n", abortSource.Token).ConfigureAwait(false);
             await context.Response.Body.FlushAsync(abortSource.Token).ConfigureAwait(false);
@@ -58,10 +58,8 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
                 ChangesResponse response = new() { Items = [.. batch.Events.Where(change => !hiddenKeys.Contains(change.Key)).Select(ToChangeDto)] };
                 if (response.Items.Count == 0)
                     continue;
-                await context.Response.Body.WriteAsync(ServerSentEventPrefix, abortSource.Token).ConfigureAwait(false);
-                await JsonSerializer.SerializeAsync(context.Response.Body, response, ConsoleJsonContext.Default.ChangesResponse, abortSource.Token)
-                    .ConfigureAwait(false);
-                await context.Response.Body.WriteAsync(ServerSentEventSuffix, abortSource.Token).ConfigureAwait(false);
+                SseItem<string> message = new(JsonSerializer.Serialize(response, ConsoleJsonContext.Default.ChangesResponse));
+                await SseFormatter.WriteAsync(AsyncEnumerable.Repeat(message, 1), context.Response.Body, abortSource.Token).ConfigureAwait(false);
                 await context.Response.Body.FlushAsync(abortSource.Token).ConfigureAwait(false);
             }
         }

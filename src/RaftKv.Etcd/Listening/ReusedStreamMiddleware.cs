@@ -9,6 +9,7 @@ namespace RaftKv.Etcd.Listening;
 /// A window update can schedule a stream's output just as its response ends. Kestrel then drops the output from its queue, but leaves it marked as
 /// scheduled, and reuses the stream for the connection's next call. That call runs, and its response is never sent. No public API reaches the mark
 /// or turns off the reuse. Clearing a mark that is true only queues the output twice, which Kestrel allows.
+/// <para>Kestrel has a fix for a later patch of .NET 11. Applications that run on 11.0.0 still need this middleware.</para>
 /// </remarks>
 internal static class ReusedStreamMiddleware
 {

@@ -3,9 +3,9 @@ using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
-using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using System.Text.Unicode;
 
 namespace RaftKv;
 
@@ -32,7 +32,7 @@ internal sealed class StateComparer
     /// <summary>Whether it contains half of a surrogate pair, which UTF-8 cannot encode.</summary>
     public static bool HasBrokenText(object? value) => value switch
     {
-        string or char => value.ToString() is { } text && text != Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(text)),
+        string or char => value.ToString() is { } text && !Utf16.IsValid(text),
         JsonObject members => members.Any(static member => HasBrokenText(member.Key) || HasBrokenText(member.Value)),
         JsonArray items => items.Any(HasBrokenText),
         _ => value is JsonValue node && node.TryGetValue(out string? text) && HasBrokenText(text),
