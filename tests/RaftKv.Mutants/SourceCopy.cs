@@ -9,7 +9,7 @@ internal static class SourceCopy
         "src/RaftKv.Client", "src/RaftKv.Etcd", "src/RaftKv.EtcdFiles", "src/RaftKv.Hosting",
         "tests/RaftKv.Etcd.Tests/Simulation", "tests/RaftKv.Simulator", "tests/RaftKv.Tests/Damage", "tests/Support/Core",
         "tests/RaftKv.Raft.Tests", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests", "tests/RaftKv.Tests/Objects/Upgrades",
-        "tests/RaftKv.Tests/Admission",
+        "tests/RaftKv.Tests/Admission", "tests/RaftKv.Testing.Stories",
     ];
 
     private static readonly string[] SingleFiles =

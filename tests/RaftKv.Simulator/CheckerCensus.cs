@@ -11,7 +11,8 @@ public sealed class CheckerCensus
     // Found by reflection, so that a new checker must report its work too. LinearizableCalls reports for LinearizabilityChecker.
     private readonly HashSet<Type> _idleCheckers =
     [
-        .. from type in typeof(Simulation).Assembly.GetTypes().Concat(typeof(CheckerCensus).Assembly.GetTypes())
+        .. from anchor in new[] { typeof(Simulation), typeof(KeyValueWorkload), typeof(CheckerCensus) }
+           from type in anchor.Assembly.GetTypes()
            where type.IsClass && !type.Name.StartsWith("LinearizabilityChecker", StringComparison.Ordinal)
            where type.Name.EndsWith("Checker", StringComparison.Ordinal) || type.IsAssignableTo(typeof(IHistoryChecker))
                || type.IsSubclassOf(typeof(FeatureWorkload)) || type == typeof(ErasureWorkload)

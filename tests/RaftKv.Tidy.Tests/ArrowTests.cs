@@ -118,6 +118,7 @@ public sealed class ArrowTests
         [
             "RaftKv.Storage.Tests", "RaftKv.Node.Tests", "RaftKv.Tests", "RaftKv.Client.Tests", "RaftKv.Hosting.Tests", "RaftKv.Etcd.Tests",
             "RaftKv.Network.Tests", "RaftKv.CustomStateMachine.Tests", "RaftKv.Testing.Tests", "RaftKv.Simulator", "RaftKv.Tests.Support.Stores",
+            "RaftKv.Testing.Stories",
         ],
         // The contenders for a lock compare their times on the node's clock.
         "RaftKv.Node" => ["RaftKv.Node.Tests", "RaftKv.LockRounds"],

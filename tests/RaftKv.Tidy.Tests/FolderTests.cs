@@ -15,7 +15,7 @@ public sealed class FolderTests
     {
         List<string> circles = [];
         int looked = 0;
-        foreach (string project in Repository.Files("src/", ".csproj").Select(file => Path.GetFileNameWithoutExtension(file)))
+        foreach (string project in Repository.LibraryFiles(".csproj"))
         {
             List<(string, string)> uses = Uses(project);
             looked += uses.Count;
@@ -30,9 +30,10 @@ public sealed class FolderTests
     private static List<(string User, string Used)> Uses(string project)
     {
         Dictionary<string, string> locations = [];
-        foreach (string file in Repository.Files($"src/{project}/", ".cs"))
+        string folder = FolderOf(project) + "/";
+        foreach (string file in Repository.Files(folder, ".cs"))
         {
-            string location = file[$"src/{project}/".Length..^".cs".Length];
+            string location = file[folder.Length..^".cs".Length];
             foreach (BaseNamespaceDeclarationSyntax space in Repository.Parse(file).GetRoot()
                 .DescendantNodes(outer => outer is not BaseTypeDeclarationSyntax).OfType<BaseNamespaceDeclarationSyntax>())
             {
@@ -42,7 +43,7 @@ public sealed class FolderTests
         }
 
         List<(string, string)> uses = [];
-        foreach (Type type in Assembly.Load(project).GetTypes())
+        foreach (Type type in Assembly.Load(Path.GetFileNameWithoutExtension(project)).GetTypes())
         {
             if (!locations.TryGetValue(OutermostName(type), out string? user))
                 continue;

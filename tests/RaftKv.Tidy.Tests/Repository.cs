@@ -18,6 +18,9 @@ internal static class Repository
         AllFiles.Value.Where(file => file.StartsWith(under, StringComparison.Ordinal)
             && (endings.Length == 0 || endings.Any(ending => file.EndsWith(ending, StringComparison.Ordinal))));
 
+    /// <summary>The files of src, and those of the simulator's stories, which follow the same rules of structure.</summary>
+    public static IEnumerable<string> LibraryFiles(string ending) => Files("src/", ending).Concat(Files("tests/RaftKv.Testing.Stories/", ending));
+
     public static string Read(string file) => File.ReadAllText(Path.Combine(Root, file));
 
     /// <summary>Parses a C# file, once for all tests.</summary>

@@ -88,7 +88,7 @@ public sealed partial class SourceTests
     public void No_class_is_split_over_files_or_folded_into_regions()
     {
         List<string> wrong = [];
-        foreach (string file in Repository.Files("src/", ".cs"))
+        foreach (string file in Repository.LibraryFiles(".cs"))
         {
             string text = Repository.Read(file);
             if (text.Contains("#region", StringComparison.Ordinal))
@@ -105,7 +105,7 @@ public sealed partial class SourceTests
     public void Folders_are_at_most_two_levels_deep_and_files_are_named_after_their_main_type()
     {
         List<string> wrong = [];
-        foreach (string file in Repository.Files("src/", ".cs"))
+        foreach (string file in Repository.LibraryFiles(".cs"))
         {
             if (file.Split('/').Length > 5)
                 wrong.Add($"{file}: too deep");

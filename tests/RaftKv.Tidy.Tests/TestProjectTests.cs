@@ -50,7 +50,7 @@ public sealed class TestProjectTests
 
     [Theory]
     [InlineData("tests/RaftKv.Raft.Tests/", "RaftKv.Raft RaftLoop")]
-    [InlineData("tests/RaftKv.Storage.Tests/", "RaftKv.Raft RaftKv.Storage RaftKv.Testing")]
+    [InlineData("tests/RaftKv.Storage.Tests/", "RaftKv.Raft RaftKv.Storage RaftKv.Testing RaftKv.Testing.Stories")]
     [InlineData("tests/Support/Core/", "RaftKv.Raft RaftKv.Storage")]
     public void The_tests_of_Raft_and_Storage_reference_neither_the_node_nor_the_store(string folder, string references) => Assert.Equal(
         references.Split(' '),
