@@ -43,7 +43,7 @@ internal sealed class FeedWorkload(SimulatedApplication app, string[] settings) 
             case ["burst"]:
                 return WriteBurstAsync(replica, random);
             case ["compact"]:
-                return app.Workload.CompactAsync(replica.Node, Math.Max(1, replica.Store.Status.Revision - random.Next(3)));
+                return app.Workload.Calls.CompactAsync(replica.Node, Math.Max(1, replica.Store.Status.Revision - random.Next(3)));
             default:
                 throw UnknownAction(words);
         }

@@ -69,7 +69,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
                 leader,
                 () => leader.Store.HistoryMonitor.Policy.ReadLimitBytes() > 0
                     ? Task.CompletedTask
-                    : _app.Workload.CompactAsync(leader.Node, leader.Store.Status.Revision)));
+                    : _app.Workload.Calls.CompactAsync(leader.Node, leader.Store.Status.Revision)));
     }
 
     public override Task FinishAsync() => _app.WaitUntilAsync(

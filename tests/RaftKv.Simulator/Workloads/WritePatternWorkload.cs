@@ -64,7 +64,7 @@ internal sealed class WritePatternWorkload(SimulatedApplication app, string[] se
             stored.Count == _expected.Count && stored.Zip(_expected).All(
                 static pair => pair.First.KeyText == KeyOf(pair.Second.Key) && pair.First.Value.Span.SequenceEqual(pair.Second.Value)),
             $"The store has {stored.Count} keys of the pattern, which differ from the {_expected.Count} that were written.");
-        await app.RetryAsync(leader => app.Workload.CompactAsync(leader.Node, Math.Max(1, leader.Store.Status.Revision - 1)));
+        await app.RetryAsync(leader => app.Workload.Calls.CompactAsync(leader.Node, Math.Max(1, leader.Store.Status.Revision - 1)));
         await app.Workload.PauseAsync(Second);
         await app.WaitUntilAsync(() => FindSpaceViolation() is null, 20, () => $"{FindSpaceViolation()}");
         app.Cluster.ActiveCheckers.Add(typeof(SpaceBoundChecker));
@@ -94,7 +94,8 @@ internal sealed class WritePatternWorkload(SimulatedApplication app, string[] se
             if (app.Workload.HasAnyMemberEverDiverged)
                 return;
             if (batchCount % RevisionsKept == 0)
-                await app.RetryAsync(leader => app.Workload.CompactAsync(leader.Node, Math.Max(1, leader.Store.Status.Revision - RevisionsKept)));
+                await app.RetryAsync(
+                    leader => app.Workload.Calls.CompactAsync(leader.Node, Math.Max(1, leader.Store.Status.Revision - RevisionsKept)));
             await app.Workload.PauseAsync(ScenarioRunner.ClusterCheckIntervalMicros / 4);
         }
     }

@@ -59,9 +59,9 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
         int proposalCount = 0;
         void CountProposal(ReadOnlyMemory<byte> command) => proposalCount += command.Span.IndexOf(searchPattern) >= 0 ? 1 : 0;
         workload.Cluster.OnProposing += CountProposal;
-        StoreAnswer? deleteResponse = await workload.CallAndRecordAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null
+        StoreAnswer? deleteResponse = await workload.Calls.CallAndRecordAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null
             ? null
-            : await workload.CallAndRecordAsync(client, node, $"txn {key}={value} ? get {key} ; del {key} :").ConfigureAwait(false);
+            : await workload.Calls.CallAndRecordAsync(client, node, $"txn {key}={value} ? get {key} ; del {key} :").ConfigureAwait(false);
         workload.Cluster.OnProposing -= CountProposal;
         if (deleteResponse is { Succeeded: true })
             _deletedSecrets.Add((searchPattern, deleteResponse.Revision, WasRetried: proposalCount > 2));

@@ -70,7 +70,7 @@ internal sealed class EtcdStyleLockClient(KeyValueWorkload workload, string lock
             || workload.VirtualNowMicros >= _leaseClient.ValidUntilMicros)
             return false;
         FencingToken = oldestWaiter.CreateRevision;
-        workload.RecordLockAcquired(lockName, this);
+        workload.LockHolders.RecordAcquired(lockName, this);
         return true;
     }
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Runtime.ExceptionServices;
 using RaftKv.Node;
 using RaftKv.Raft;
 using RaftKv.Storage;
@@ -20,25 +19,9 @@ namespace RaftKv.Testing.Stores;
 /// </summary>
 internal sealed class KeyValueWorkload : Workload
 {
-    private const string AccountPrefix = "bank/";
-    private const string AccountRangeEnd = "bank0";
-    private const string CounterPrefix = "count/";
-    private const string LockPrefix = "lock/";
-    private const string FencedKeyPrefix = "fenced/";
-    private const long RetryDelayMicros = 100_000;
-    private const long LockHolderPauseMicrosMax = 40_000;
-    private const int FencedWritesPerLock = 3;
-    private const long PollMicros = 150_000;
-
     private readonly SortedDictionary<NodeId, (IRaftNode Requests, KeyValueStore Store)> _stores = [];
-    private readonly SortedDictionary<string, string?> _lastSeenValues = new(StringComparer.Ordinal);
     private readonly List<SimulatedWatchClient> _watchers = [];
-    private readonly List<LongLivedReadChecker> _longLivedReads = [];
-    private readonly List<SurvivorDisk> _survivors = [];
-    private readonly Dictionary<string, ILockHolder> _lockHolders = [];
     private readonly SplittableRandom _random = new(0x7761746368);
-    private long _highestSeenRevision = 1;
-    private long _requestedCompactRevision;
     private long _revisionAtLowDiskSpace;
     private long _writeCount;
     private BackupWorkload? _backupWorkload;
@@ -61,6 +44,10 @@ internal sealed class KeyValueWorkload : Workload
 
     internal IApplicationWorkload? Application { get; set; }
 
+    internal StoreCallRecorder Calls => field ??= new StoreCallRecorder(this);
+
+    internal LockHolderLedger LockHolders { get; } = new();
+
     private bool HasHistoryBound => StoreFeatures.HasFlag(StoreFeatures.BoundedHistory);
 
     // Near its quota, a store may drop all of a history that has the default bound. One value that fills it is also most of a small bound.
@@ -73,9 +60,13 @@ internal sealed class KeyValueWorkload : Workload
 
     private ErasureWorkload ErasureWorkload => field ??= new ErasureWorkload(this);
 
+    private RecoveryWorkload Recovery => field ??= new RecoveryWorkload(this);
+
+    private LongLivedReads LongLivedReads => field ??= new LongLivedReads(this);
+
     // The newest revision that a client has asked to compact, that an erasure has compacted, or that a full disk has allowed to be dropped.
     private long HighestExpectedCompactRevision =>
-        Math.Max(Math.Max(_requestedCompactRevision, ErasureWorkload.ErasedRevision), _revisionAtLowDiskSpace);
+        Math.Max(Math.Max(Calls.RequestedCompactRevision, ErasureWorkload.ErasedRevision), _revisionAtLowDiskSpace);
 
     /// <inheritdoc/>
     internal override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
@@ -89,7 +80,7 @@ internal sealed class KeyValueWorkload : Workload
     internal override void Close(NodeId member, IStateMachine machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        CloseLongLivedReads(member);
+        LongLivedReads.Close(member);
         _backupWorkload?.CloseReplicatedCounter(member);
         if (_stores.Remove(member, out (IRaftNode, KeyValueStore Store) openStore))
             _ = openStore.Store.DisposeAsync().AsTask();
@@ -120,35 +111,38 @@ internal sealed class KeyValueWorkload : Workload
             ["watch", var pause] => AddWatcher(client, pause).WatchForeverAsync(node),
             ["backup", .. var step] => RunBackupStepAsync(step, node, random),
             ["app", .. var step] when Application is not null => Application.RunClientActionAsync(step, node, random),
-            ["open"] => CreateBankAccountsAsync(client, node),
+            ["open"] => new BankClient(this, Calls, client).CreateAccountsAsync(node),
             ["outcome", var kind, var number] => OutcomeWorkload.RunClientActionAsync(client, node, kind, ParseLong(number), random),
-            ["put", var key, var value] => CallAndRecordAsync(client, node, $"put {key} {value}"),
-            ["del", var key] => CallAndRecordAsync(client, node, $"del {key}"),
-            ["get", var key] => CallAndRecordAsync(client, node, $"get {key}"),
-            ["stale", var key] => CallAndRecordAsync(client, node, $"stale get {key}"),
-            ["look", var key] => CallAndRecordAsync(client, node, $"txn {LastSeenValueCondition(key)} ? get {key} : get pair/{key} ; get {key}"),
-            ["audit"] => CallAndRecordAsync(client, node, $"{(random.Chance(0.3) ? "stale " : "")}range {AccountPrefix} {AccountRangeEnd}"),
-            ["past", var revisionsBack] => CallAndRecordAsync(client, node, $"@{PastRevision(revisionsBack)} range a z"),
-            ["swap", var key, var value] => CallAndRecordAsync(client, node, $"txn {LastSeenValueCondition(key)} ? put {key} {value} : get {key}"),
-            ["both", var key, var value] => CallAndRecordAsync(
-                client, node, $"txn {LastSeenValueCondition(key)} ? get {key} ; put {key} {value} ; put pair/{key} {value} : del pair/{key}"),
-            ["transfer", var from, var to, var amount] => TransferFundsAsync(client, node, from, to, ParseLong(amount)),
-            ["count", var counterKey] => IncrementCounterAsync(client, node, counterKey),
+            ["put", var key, var value] => Calls.CallAndRecordAsync(client, node, $"put {key} {value}"),
+            ["del", var key] => Calls.CallAndRecordAsync(client, node, $"del {key}"),
+            ["get", var key] => Calls.CallAndRecordAsync(client, node, $"get {key}"),
+            ["stale", var key] => Calls.CallAndRecordAsync(client, node, $"stale get {key}"),
+            ["look", var key] => Calls.CallAndRecordAsync(
+                client, node, $"txn {Calls.LastSeenValueCondition(key)} ? get {key} : get pair/{key} ; get {key}"),
+            ["audit"] => new BankClient(this, Calls, client).AuditAsync(node, random),
+            ["past", var revisionsBack] => Calls.CallAndRecordAsync(client, node, $"@{PastRevision(revisionsBack)} range a z"),
+            ["swap", var key, var value] => Calls.CallAndRecordAsync(
+                client, node, $"txn {Calls.LastSeenValueCondition(key)} ? put {key} {value} : get {key}"),
+            ["both", var key, var value] => Calls.CallAndRecordAsync(
+                client, node, $"txn {Calls.LastSeenValueCondition(key)} ? get {key} ; put {key} {value} ; put pair/{key} {value} : del pair/{key}"),
+            ["transfer", var from, var to, var amount] => new BankClient(this, Calls, client).TransferAsync(node, from, to, ParseLong(amount)),
+            ["count", var counterKey] => new CounterClient(Calls, client).IncrementAsync(node, counterKey),
             ["lease", var id, var millis] => new LeaseRenewingClient(this, ParseLong(id), ParseLong(millis)).GrantAndRenewAsync(node, random),
             ["expire", var name, var millis] => new ExpiringKeyClient(this, name, ParseLong(millis)).PutAndCheckLifetimeAsync(node, random),
             ["mutex", var name, var id, var millis] =>
                 new EtcdStyleLockClient(this, name, ParseLong(id), ParseLong(millis)).AcquireAndReleaseAsync(node, random),
             ["handle", var name, var millis] => LockHandleClient.ContendAsync(
                 this, name, [node, NextMember(node), NextMember(NextMember(node))], ParseLong(millis), random),
-            ["lock", var name, var token] => LockWriteAndUnlockAsync(client, node, name, token, random),
-            ["compact", var revisionsBack] => CompactAsync(node, PastRevision(revisionsBack)),
+            ["lock", var name, var token] => new FencedLockClient(this, Calls, client).LockWriteAndUnlockAsync(node, name, token, random),
+            ["compact", var revisionsBack] => Calls.CompactAsync(node, PastRevision(revisionsBack)),
             ["secret", var marker, var padding] => ErasureWorkload.PutAndDeleteSecretAsync(client, node, marker, ParseLong(padding)),
             ["erase"] => ErasureWorkload.EraseAsync(node),
             // The condition never holds, so the log grows and the store does not.
-            ["bulk", var bytes] => CallAndRecordAsync(client, node, $"txn bulk=set ? put bulk {IncompressibleText(random, ParseLong(bytes))} :"),
-            ["force", var member] => KeepSurvivorAsync(Cluster.NodeOrSuccessor(ParseLong(member)), random),
+            ["bulk", var bytes] => Calls.CallAndRecordAsync(
+                client, node, $"txn bulk=set ? put bulk {IncompressibleText(random, ParseLong(bytes))} :"),
+            ["force", var member] => Recovery.KeepSurvivorAsync(Cluster.NodeOrSuccessor(ParseLong(member)), random),
             ["verify"] => VerifyStoreAsync(node),
-            ["hold", var millis] => KeepViewOpenAsync(node, NowMicros + (1000 * ParseLong(millis))),
+            ["hold", var millis] => LongLivedReads.KeepViewOpenAsync(node, NowMicros + (1000 * ParseLong(millis))),
             _ => throw new FormatException($"'{words}' is not a valid client action."),
         };
     }
@@ -161,13 +155,13 @@ internal sealed class KeyValueWorkload : Workload
         // With many concurrent writes of one key, the search for a linearization would reach its limit.
         string key = Cluster.Options.Peers is null ? "probe" : FormattableString.Invariant($"probe{node.Id.Value / 4}");
         string putCallText = FormattableString.Invariant($"put {key} {client}.{NowMicros}");
-        return await CallAndRecordAsync(client, node, putCallText).ConfigureAwait(false) is not null
-            && await CallAndRecordAsync(client, node, $"get {key}").ConfigureAwait(false) is not null;
+        return await Calls.CallAndRecordAsync(client, node, putCallText).ConfigureAwait(false) is not null
+            && await Calls.CallAndRecordAsync(client, node, $"get {key}").ConfigureAwait(false) is not null;
     }
 
     /// <inheritdoc/>
     internal override Task WriteAsync(SimulatedNode node) =>
-        CallAndRecordAsync("wake", node, FormattableString.Invariant($"put probe wake.{NowMicros}"));
+        Calls.CallAndRecordAsync("wake", node, FormattableString.Invariant($"put probe wake.{NowMicros}"));
 
     /// <inheritdoc/>
     public override bool IsSettled()
@@ -201,17 +195,20 @@ internal sealed class KeyValueWorkload : Workload
         List<string> violations = [.. ErasureWorkload.FindViolations()];
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
-            RecordEvent(CaptureMemberStateEvent(node));
-            violations.AddRange(
-                [.. FindLeftoverLeasedKeys(node, EtcdStyleLockClient.LockKeyPrefix), .. FindLeftoverLeasedKeys(node, ExpiringKeyClient.KeyPrefix)]);
+            RecordEvent(MemberStateReader.CaptureMemberStateEvent(node));
+            violations.AddRange(MemberStateReader.FindLeftoverLeasedKeys(node, EtcdStyleLockClient.LockKeyPrefix));
+            violations.AddRange(MemberStateReader.FindLeftoverLeasedKeys(node, ExpiringKeyClient.KeyPrefix));
             violations.AddRange(OutcomeWorkload.FindViolations(MachineOf(node).Store));
             if (!HasAnyMemberEverDiverged && !HasQuota && !(HasWritePattern && HasHistoryBound))
                 violations.AddRange(StoreFeatureConfigurator.FindExcessiveCompaction(MachineOf(node).Store, HighestExpectedCompactRevision));
             violations.AddRange(MachineOf(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
-        const long TotalBalance = StoreActionGenerator.AccountCount * StoreActionGenerator.OpeningBalance;
         IHistoryChecker[] extraCheckers =
-            [new TransferSum(AccountPrefix, TotalBalance), new CounterTotal(CounterPrefix), new LockSafety(LockPrefix, FencedKeyPrefix)];
+        [
+            new TransferSum(BankClient.AccountPrefix, BankClient.TotalBalance),
+            new CounterTotal(CounterClient.KeyPrefix),
+            new LockSafety(FencedLockClient.LockPrefix, FencedLockClient.FencedKeyPrefix),
+        ];
         IReadOnlyList<IHistoryChecker> standardCheckers = HistoryCheckers.All;
         IReadOnlyList<string> historyViolations = HistoryCheckers.Check(History, [.. standardCheckers, .. extraCheckers]);
         IsUndecided = standardCheckers.OfType<LinearizableCalls>().Any(linearizabilityChecker => linearizabilityChecker.Undecided > 0);
@@ -219,13 +216,8 @@ internal sealed class KeyValueWorkload : Workload
         if (violations.Count + historyViolations.Count > 0)
             return [.. violations, .. historyViolations];
         _backupWorkload?.VerifyRestoreProperty(CheckRestoredAsync, NewerTruthScenario.Run);
-        long lastRevision = TrustedMembers().Select(static node => MachineOf(node).Store.Revision).Append(_highestSeenRevision).Max();
-        SplittableRandom recoveryRandom = Cluster.Random.Fork("forced clusters");
-        _survivors.ForEach(survivor => ForcedClusterChecker.Verify(survivor, lastRevision, recoveryRandom, CheckRestoredAsync));
-        ulong seed = Cluster.Options.Seed;
-        if (Cluster.Nodes[^1].IsWitness && (WitnessStory.Run(seed) ?? WitnessDataStory.Run(seed)) is { } witnessFailure)
-            return [witnessFailure];
-        return _survivors.Count > 0 && (GrowthStory.Run(seed) ?? MistakenRestoreStory.Run(seed)) is { } failure ? [failure] : [];
+        long lastRevision = TrustedMembers().Select(static node => MachineOf(node).Store.Revision).Append(Calls.HighestSeenRevision).Max();
+        return Recovery.FindViolations(lastRevision, CheckRestoredAsync);
     }
 
     /// <inheritdoc/>
@@ -255,7 +247,7 @@ internal sealed class KeyValueWorkload : Workload
 
     internal override async Task StopMemberAsync(SimulatedNode node)
     {
-        CloseLongLivedReads(node.Id);
+        LongLivedReads.Close(node.Id);
         KeyValueStore store = StoreOf(node);
         store.WriteCheckpointOnClose();
         try
@@ -270,7 +262,7 @@ internal sealed class KeyValueWorkload : Workload
     }
 
     internal override async Task<long?> TryWriteAsync(SimulatedNode node) =>
-        (await CallAndRecordAsync($"last{_writeCount++}", node, $"put last{node.Id} {_writeCount}").ConfigureAwait(false))?.Revision
+        (await Calls.CallAndRecordAsync($"last{_writeCount++}", node, $"put last{node.Id} {_writeCount}").ConfigureAwait(false))?.Revision
         ?? (HasQuota ? 0 : null);
 
     internal override long? GetBackedUpRevision() => _backupWorkload?.SavedRevision;
@@ -304,24 +296,12 @@ internal sealed class KeyValueWorkload : Workload
     internal IEnumerable<SimulatedNode> TrustedMembers() =>
         Nodes.Where(node => node.IsWorking && !IsDamaged(node) && CreateTrustTracker(node).IsTrusted);
 
-    /// <summary>Records that a client has acquired a lock, and checks mutual exclusion and the order of fencing tokens.</summary>
-    internal void RecordLockAcquired(string name, ILockHolder holder)
-    {
-        if (_lockHolders.TryGetValue(name, out ILockHolder? previousHolder))
-        {
-            if (previousHolder.HoldsLock)
-            {
-                throw new SimulationException(
-                    $"Lock {name} has two holders: the previous holder, with token {previousHolder.FencingToken}, may still consider the lock held.");
-            }
-            if (holder.FencingToken <= previousHolder.FencingToken)
-            {
-                throw new SimulationException(
-                    $"Fencing tokens of lock {name} must increase, but token {holder.FencingToken} follows token {previousHolder.FencingToken}.");
-            }
-        }
-        _lockHolders[name] = holder;
-    }
+    /// <summary>Whether a member's stored state was damaged.</summary>
+    internal bool HasDamagedState(SimulatedNode node) => IsDamaged(node);
+
+    /// <summary>Returns the revision below which a read may rightly fail as compacted.</summary>
+    internal long ExpectedCompactRevision(CompactedException error) =>
+        HasHistoryBound || HasQuota ? error.CompactedRevision : HighestExpectedCompactRevision;
 
     internal long Draw(long max) => 1 + _random.Next(max);
 
@@ -354,21 +334,14 @@ internal sealed class KeyValueWorkload : Workload
 
     private Task CheckRestoredAsync(KeyValueStore restored) => Application?.CheckRestoredAsync(restored) ?? Task.CompletedTask;
 
-    private void CloseLongLivedReads(NodeId member)
-    {
-        foreach (LongLivedReadChecker longLivedRead in _longLivedReads.Where(longLivedRead => longLivedRead.Member == member))
-            longLivedRead.Dispose();
-        _longLivedReads.RemoveAll(longLivedRead => longLivedRead.Member == member);
-    }
-
     // Returns whether the history has anything that a checker could reject.
     private bool HasSubjectOf(IHistoryChecker checker) => checker switch
     {
         WatchOrder => History.Events.Any(static happened => happened is WatchDelivered),
         ReplicaEquality => History.Events.Count(static happened => happened is MemberState) > 1,
-        TransferSum => HasWrittenUnder(AccountPrefix),
-        CounterTotal => HasWrittenUnder(CounterPrefix),
-        LockSafety => HasWrittenUnder(FencedKeyPrefix),
+        TransferSum => HasWrittenUnder(BankClient.AccountPrefix),
+        CounterTotal => HasWrittenUnder(CounterClient.KeyPrefix),
+        LockSafety => HasWrittenUnder(FencedLockClient.FencedKeyPrefix),
         LinearizableCalls when IsUndecided => false,
         _ => HasWrittenUnder(""),
     };
@@ -403,16 +376,6 @@ internal sealed class KeyValueWorkload : Workload
         return Task.CompletedTask;
     }
 
-    // StoreRecovery opens the store with the production limit on sessions, and knows neither other groups nor the simulated log store.
-    private Task KeepSurvivorAsync(SimulatedNode node, SplittableRandom random)
-    {
-        bool isSupported = !StoreFeatures.HasFlag(StoreFeatures.FewSessions) && Cluster.Options is { ExtraGroupCount: 0, PlacesGroups: false }
-            && !node.UsesCustomLogStore;
-        if (isSupported && !node.IsRetired && !IsDamaged(node) && !HasAnyMemberEverDiverged)
-            _survivors.Add(new SurvivorDisk(Cluster, node, random));
-        return Task.CompletedTask;
-    }
-
     // The leader expires the leases, and any member can become the leader, so each needs an open store.
     private bool HaveLeasesExpired()
     {
@@ -425,37 +388,12 @@ internal sealed class KeyValueWorkload : Workload
         return haveLeasesExpired;
     }
 
-    private static KeyValueStateMachine MachineOf(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
+    internal static KeyValueStateMachine MachineOf(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
 
     private static string IncompressibleText(SplittableRandom random, long length) =>
         string.Concat(Enumerable.Range(0, (int)length / 16).Select(_ => random.NextUInt64().ToString("x16", CultureInfo.InvariantCulture)));
 
     private static long ParseLong(string word) => long.Parse(word, CultureInfo.InvariantCulture);
-
-    private static Func<long, HistoryEvent> CaptureMemberStateEvent(SimulatedNode node)
-    {
-        using MvccReadTransaction snapshot = MachineOf(node).Store.BeginRead();
-        snapshot.TryHash(0, out uint hash);
-        Storage.Mvcc.RangeResult allKeys = snapshot.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1] });
-        KeyValuePair<string, string>[] pairs =
-        [
-            .. allKeys.Items.Select(pair => KeyValuePair.Create(DecodeUtf8(pair.Key), DecodeUtf8(pair.Value))).Where(
-                pair => !EtcdStyleLockClient.IsExcludedFromHistory(pair.Key)),
-        ];
-        long revision = snapshot.Revision;
-        return atMicros => new MemberState(atMicros, FormattableString.Invariant($"n{node.Id}"), revision, hash, pairs);
-    }
-
-    // All leases have expired by now, so their keys must be gone.
-    private static string[] FindLeftoverLeasedKeys(SimulatedNode node, string prefix)
-    {
-        using MvccReadTransaction snapshot = MachineOf(node).Store.BeginRead();
-        KeyRange keyRange = KeyRange.Prefix(prefix);
-        Storage.Mvcc.RangeResult leftoverKeys = snapshot.Range(new RangeQuery { Key = keyRange.Start, RangeEnd = keyRange.End!.Value });
-        return [.. leftoverKeys.Items.Select(pair => $"member {node.Id}: {DecodeUtf8(pair.Key)} outlived its lease")];
-    }
-
-    private static string DecodeUtf8(ReadOnlyMemory<byte> bytes) => System.Text.Encoding.UTF8.GetString(bytes.Span);
 
     private SimulatedWatchClient AddWatcher(string name, string pauseMicros)
     {
@@ -464,43 +402,7 @@ internal sealed class KeyValueWorkload : Workload
         return watcher;
     }
 
-    private long PastRevision(string revisionsBack) => Math.Max(1, _highestSeenRevision - ParseLong(revisionsBack));
-
-    private string LastSeenValueCondition(string key) => $"{key}={_lastSeenValues.GetValueOrDefault(key) ?? "-"}";
-
-    // Makes a call and records it in the history. Returns null if there was no trusted response.
-    internal async Task<StoreAnswer?> CallAndRecordAsync(string client, SimulatedNode node, string callText)
-    {
-        StoreCall call = StoreCall.Parse(callText);
-        if (!node.IsWorking)
-            return null;
-        ResponseTrustTracker trustTracker = CreateTrustTracker(node);
-        RecordEvent(atMicros => new CallStarted(atMicros, client, call));
-        Task<StoreAnswer> requestTask = StoreCalls.AskAsync(StoreOf(node), call);
-        // Many calls fail while members restart, so inspect the exception instead of rethrowing it.
-        await WaitForTaskOrProcessExitAsync(requestTask, node).ConfigureAwait(false);
-        if (!requestTask.IsCompletedSuccessfully)
-        {
-            if (requestTask.Exception?.InnerException is RaftKvException { InnerException: StorageCorruptException } && node.IsWorking)
-                OnDamageFound(node);
-            bool mayHaveHappened = requestTask.IsCompleted
-                ? MayHaveTakenEffect(requestTask.Exception!.InnerException!, call, trustTracker)
-                : !call.IsReadOnly;
-            RecordEvent(atMicros => FailureEvent(atMicros, mayHaveHappened));
-            return null;
-        }
-        StoreAnswer response = await requestTask.ConfigureAwait(false);
-        trustTracker.CheckMemberMayRespond();
-        RecordEvent(atMicros => trustTracker.IsTrusted ? new CallAnswered(atMicros, client, response) : FailureEvent(atMicros, !call.IsReadOnly));
-        if (!trustTracker.IsTrusted)
-            return null;
-        UpdateLastSeenState(call, response);
-        Cluster.FeatureExercised?.Invoke(ExercisedFeature.Keys);
-        return response;
-
-        HistoryEvent FailureEvent(long atMicros, bool mayHaveHappened) =>
-            mayHaveHappened && !trustTracker.IsTrusted ? new CallMisled(atMicros, client) : new CallFailed(atMicros, client, mayHaveHappened);
-    }
+    private long PastRevision(string revisionsBack) => Math.Max(1, Calls.HighestSeenRevision - ParseLong(revisionsBack));
 
     // Waits for the task, or until the member's process is gone. In that case the task may never complete.
     internal static async Task WaitForTaskOrProcessExitAsync(Task requestTask, SimulatedNode node)
@@ -512,98 +414,6 @@ internal sealed class KeyValueWorkload : Workload
             _ => SignalCompletion(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         await completion.Task.ConfigureAwait(false);
         node.ProcessExited -= SignalCompletion;
-    }
-
-    // Whether a failed call may have taken effect. An exception that the store must never throw fails the run.
-    private bool MayHaveTakenEffect(Exception error, StoreCall call, ResponseTrustTracker trustTracker)
-    {
-        bool? mayHaveHappened = error switch
-        {
-            SimulationException => null,
-            _ when !trustTracker.IsTrusted => !call.IsReadOnly,
-            RaftKvException storeError => storeError.Outcome != WriteOutcome.NotApplied && !call.IsReadOnly,
-            CompactedException { KeyOfDroppedValue: { } key } droppedKeyError when droppedKeyError.RequestedRevision == call.AtRevision
-                && (key.StartsWith(Backups.BackupWorkloadActions.CacheKeyPrefix, StringComparison.Ordinal)
-                    || key.StartsWith(Objects.ObjectKeyLayout.RootPrefix, StringComparison.Ordinal)) => false,
-            CompactedException compactedError when compactedError.RequestedRevision == call.AtRevision
-                && call.AtRevision < (HasHistoryBound || HasQuota ? compactedError.CompactedRevision : HighestExpectedCompactRevision) => false,
-            ObjectDisposedException => !call.IsReadOnly,
-            _ => null,
-        };
-        if (mayHaveHappened is null)
-            ExceptionDispatchInfo.Throw(error);
-        return mayHaveHappened.Value;
-    }
-
-    private void UpdateLastSeenState(StoreCall call, StoreAnswer response)
-    {
-        _highestSeenRevision = Math.Max(_highestSeenRevision, response.Revision);
-        if (call is { IsTransaction: false, IsLinearizable: true, Then: [{ Kind: StoreStepKind.Get } get] })
-            _lastSeenValues[get.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
-        else if (call is { IsTransaction: false, Then: [{ Kind: StoreStepKind.Put } put] })
-            _lastSeenValues[put.Key] = put.Text;
-        else if (call is { Else: [{ Kind: StoreStepKind.Get } elseGetStep] } && !response.Succeeded)
-            _lastSeenValues[elseGetStep.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
-    }
-
-    private async Task CreateBankAccountsAsync(string client, SimulatedNode node)
-    {
-        string putStepsText = string.Join(" ; ", Enumerable.Range(0, StoreActionGenerator.AccountCount)
-            .Select(i => FormattableString.Invariant($"put {AccountPrefix}{i} {StoreActionGenerator.OpeningBalance}")));
-        while (await CallAndRecordAsync(client, node, $"txn {AccountPrefix}0=- ? {putStepsText} :").ConfigureAwait(false) is null)
-        {
-            await DelayAsync(RetryDelayMicros).ConfigureAwait(false);
-            node = NextMember(node);
-        }
-    }
-
-    private async Task TransferFundsAsync(string client, SimulatedNode node, string from, string to, long amount)
-    {
-        StoreAnswer? readResponse = await CallAndRecordAsync(client, node, $"range {AccountPrefix} {AccountRangeEnd}").ConfigureAwait(false);
-        if (readResponse is null || from == to)
-            return;
-        Dictionary<string, string> balances = new(StoreAnswer.Pairs(readResponse.Results[0]));
-        if (balances.Count == 0 || ParseLong(balances[from]) < amount)
-            return;
-        string putStepsText = FormattableString.Invariant(
-            $"put {from} {ParseLong(balances[from]) - amount} ; put {to} {ParseLong(balances[to]) + amount}");
-        await CallAndRecordAsync(client, node, $"txn {from}={balances[from]} {to}={balances[to]} ? {putStepsText} :").ConfigureAwait(false);
-    }
-
-    private async Task IncrementCounterAsync(string client, SimulatedNode node, string counterKey)
-    {
-        StoreAnswer? readResponse = await CallAndRecordAsync(client, node, $"get {counterKey}").ConfigureAwait(false);
-        if (readResponse is null)
-            return;
-        string oldValue = readResponse.Results[0];
-        long newValue = 1 + (oldValue == StoreAnswer.Value(null) ? 0 : ParseLong(oldValue));
-        string incrementCallText = FormattableString.Invariant($"txn {counterKey}={oldValue} ? put {counterKey} {newValue} :");
-        await CallAndRecordAsync(client, node, incrementCallText).ConfigureAwait(false);
-    }
-
-    // Acquires a lock, makes a few fenced writes, and releases it. If another client holds the lock, this breaks that hold instead. It also releases
-    // after an unknown outcome, and sometimes abandons the lock.
-    private async Task LockWriteAndUnlockAsync(string client, SimulatedNode node, string name, string token, SplittableRandom random)
-    {
-        string key = LockPrefix + name;
-        StoreAnswer? response = await CallAndRecordAsync(client, node, $"txn {key}=- ? put {key} {token} : get {key}").ConfigureAwait(false);
-        if (response is { Succeeded: false })
-        {
-            await DelayAsync(random.Next(LockHolderPauseMicrosMax)).ConfigureAwait(false);
-            token = response.Results[0];
-        }
-        else
-        {
-            for (int writeNumber = 1; response is { Succeeded: true } && writeNumber <= FencedWritesPerLock; writeNumber++)
-            {
-                await DelayAsync(random.Next(LockHolderPauseMicrosMax)).ConfigureAwait(false);
-                string putCallText = FormattableString.Invariant($"put {FencedKeyPrefix}{name} {token}.{writeNumber}");
-                response = await CallAndRecordAsync(client, node, $"txn {key}={token} ? {putCallText} : get {key}").ConfigureAwait(false);
-            }
-            if (random.Chance(0.2))
-                return;
-        }
-        await CallAndRecordAsync(client, node, $"txn {key}={token} ? del {key} :").ConfigureAwait(false);
     }
 
     // Verifies the store as a full backup does.
@@ -622,55 +432,9 @@ internal sealed class KeyValueWorkload : Workload
         return Task.CompletedTask;
     }
 
-    private void OnDamageFound(SimulatedNode node)
+    internal void OnDamageFound(SimulatedNode node)
     {
         MvccStore damagedStore = MachineOf(node).Store;
         OnDamageFound(node, () => MachineOf(node).Store != damagedStore);
-    }
-
-    // A reader's view must stay the same across writes, compactions and checkpoints.
-    private async Task KeepViewOpenAsync(SimulatedNode node, long endMicros)
-    {
-        // This reader bypasses the store's API, so a closing store would not wait for it.
-        if (node.IsShuttingDown)
-            return;
-        LongLivedReadChecker longLivedRead = new(node, MachineOf(node).Store);
-        _longLivedReads.Add(longLivedRead);
-        try
-        {
-            for (longLivedRead.VerifyUnchanged(); NowMicros < endMicros && longLivedRead.IsOpen; longLivedRead.VerifyUnchanged())
-            {
-                await DelayAsync(PollMicros).ConfigureAwait(false);
-                Cluster.ActiveCheckers.Add(typeof(LongLivedReadChecker));
-            }
-        }
-        catch (StorageException error) when (IsDamaged(node) || node.Disk.IsOff || error is StorageFailedException)
-        {
-            // A read may fail because of injected damage, a power failure, or an earlier failed flush.
-        }
-        if (_longLivedReads.Remove(longLivedRead))
-            longLivedRead.Dispose();
-    }
-
-    internal async Task CompactAsync(SimulatedNode node, long revision)
-    {
-        _requestedCompactRevision = Math.Max(_requestedCompactRevision, revision);
-        ResponseTrustTracker trustTracker = CreateTrustTracker(node);
-        try
-        {
-            await StoreOf(node).CompactAsync(revision).ConfigureAwait(false);
-        }
-        catch (Exception error) when (!trustTracker.IsTrusted && error is not SimulationException)
-        {
-            // A member whose state the simulator has corrupted may fail in any way.
-        }
-        catch (RaftKvException)
-        {
-            // The compaction's outcome does not affect the checks.
-        }
-        catch (ObjectDisposedException)
-        {
-            // The member's store was closed meanwhile.
-        }
     }
 }

@@ -73,7 +73,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string lockNam
         if (_handle is null)
             return;
         if (HoldsLock)
-            workload.RecordLockAcquired(lockName, this);
+            workload.LockHolders.RecordAcquired(lockName, this);
         for (int writesLeft = 1 + random.Next(4); writesLeft > 0 && HoldsLock; writesLeft--)
         {
             await WriteFencingTokenAsync().ConfigureAwait(false);

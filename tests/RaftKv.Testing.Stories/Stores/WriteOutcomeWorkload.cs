@@ -186,9 +186,10 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     private async Task WriteThenCompactAsync(string client, SimulatedNode node, long stepNumber)
     {
         for (int putNumber = 0; putNumber < 2; putNumber++)
-            await workload.CallAndRecordAsync(client, node, FormattableString.Invariant($"put burst {stepNumber}.{putNumber}")).ConfigureAwait(false);
+            await workload.Calls.CallAndRecordAsync(client, node, FormattableString.Invariant($"put burst {stepNumber}.{putNumber}"))
+                .ConfigureAwait(false);
         if (node.IsWorking && workload.CreateTrustTracker(node).IsTrusted)
-            await workload.CompactAsync(node, workload.StoreOf(node).Status.Revision).ConfigureAwait(false);
+            await workload.Calls.CompactAsync(node, workload.StoreOf(node).Status.Revision).ConfigureAwait(false);
     }
 
     private async Task WriteAndTrackOutcomeAsync(SimulatedNode node, string writeKind, string keyPrefix, int callerIndex, SplittableRandom random)
