@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Net;
 using Google.Protobuf;
 using RaftKv.Client;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Tests;

@@ -1,6 +1,5 @@
 using System.Text.Json;
 using RaftKv.Etcd.Tests.Lives;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdSamples;
 
 namespace RaftKv.Etcd.Tests;

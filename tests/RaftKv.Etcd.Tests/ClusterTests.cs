@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

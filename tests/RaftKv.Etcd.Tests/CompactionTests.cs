@@ -2,7 +2,6 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;

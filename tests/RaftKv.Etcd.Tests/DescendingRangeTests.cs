@@ -1,7 +1,6 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Net.Client;
-using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
 using RaftKv.Etcd.Wire.Concurrency;
 

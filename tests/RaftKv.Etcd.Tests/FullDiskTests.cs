@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using System.Net.WebSockets;
 using System.Text;
 using System.Text.Json.Nodes;
-using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

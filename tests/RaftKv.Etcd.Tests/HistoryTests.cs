@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Tests;

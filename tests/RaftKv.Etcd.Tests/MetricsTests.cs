@@ -3,7 +3,6 @@ using System.Text.RegularExpressions;
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Tests;

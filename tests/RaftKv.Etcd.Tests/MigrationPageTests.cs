@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

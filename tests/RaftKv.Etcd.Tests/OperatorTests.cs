@@ -1,4 +1,3 @@
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;

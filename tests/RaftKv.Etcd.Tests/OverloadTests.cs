@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using RaftKv.Etcd.Calls;
-using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

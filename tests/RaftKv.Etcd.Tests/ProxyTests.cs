@@ -1,5 +1,3 @@
-using RaftKv.Etcd.Tests.Support;
-
 namespace RaftKv.Etcd.Tests;
 
 /// <summary>The two proxies of etcd's own program, in front of <c>raftkv</c>.</summary>

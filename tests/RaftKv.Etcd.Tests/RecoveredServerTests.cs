@@ -1,7 +1,6 @@
 using RaftKv.Client;
 using RaftKv.Client.Administration;
 using RaftKv.Coordination;
-using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

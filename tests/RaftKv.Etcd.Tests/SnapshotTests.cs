@@ -1,5 +1,3 @@
-using RaftKv.Etcd.Tests.Support;
-
 namespace RaftKv.Etcd.Tests;
 
 /// <summary>Backups by etcd's own client, and what etcd's tools make of them.</summary>

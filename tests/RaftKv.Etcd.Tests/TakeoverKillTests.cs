@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdFiles;
 using RaftKv.EtcdFiles.Bolt;
 using RaftKv.EtcdFiles.Members;

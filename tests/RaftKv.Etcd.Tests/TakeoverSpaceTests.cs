@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdFiles;
 using RaftKv.EtcdFiles.Bolt;
 using RaftKv.EtcdFiles.Members;

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;

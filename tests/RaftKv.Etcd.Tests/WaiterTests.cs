@@ -2,7 +2,6 @@ using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
 using RaftKv.Client;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire.Concurrency;
 
 namespace RaftKv.Etcd.Tests;

@@ -105,13 +105,13 @@ public sealed class ArrowTests
 
     private static string[] TestsOf(string project) => project switch
     {
-        // The program has no test project. Its flags and commands are enumerated beside the settings of applications.
+        // The program's flags are enumerated beside the settings of applications.
         // The tests of the etcd API and of the client run its server in their own process.
         // The benchmarks measure single layers, and Writer stores the test data of a release.
         "RaftKv.Cli" =>
         [
             "RaftKv.Hosting.Tests", "RaftKv.Etcd.Tests", "RaftKv.Client.Tests", "RaftKv.Released.Tests", "RaftKv.Tests.Support.Servers",
-            "RaftKv.Load", "Writer",
+            "RaftKv.Cli.Tests", "RaftKv.Load", "Writer",
         ],
         // The tests of every layer use the simulated disk, network or members.
         "RaftKv.Testing" =>

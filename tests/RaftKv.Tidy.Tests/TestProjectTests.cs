@@ -23,6 +23,7 @@ public sealed class TestProjectTests
         ("RaftKv.Mutants.Tests", "RaftKv.Node.Tests/Support/BottleneckModel.cs", MutatedCopy),
         ("Behavior", "Released/Writer/", OldReleases),
         ("RaftKv.Released.Tests", "Released/Writer/", "The tests read a release's data with the types that wrote it."),
+        ("RaftKv.Cli.Tests", "RaftKv.Etcd.Tests/Lives/", "A support project would pass dotnet-etcd on to all its users."),
         ("RaftKv.Client.Tests", "RaftKv.SqliteLog.Tests/Support/SqliteCluster.cs", "A support project would pass SQLite on to all its users."),
         ("RaftKv.Site.Tests", "RaftKv.Console.Tests/Browser.cs", "A support project would pass Playwright on to all its users."),
     ];

@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Deployment;

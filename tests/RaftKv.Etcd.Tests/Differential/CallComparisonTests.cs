@@ -1,5 +1,3 @@
-using RaftKv.Etcd.Tests.Support;
-
 namespace RaftKv.Etcd.Tests.Differential;
 
 /// <summary>Both programs get the same calls for members, leases and maintenance, at leaders and followers and with members down.</summary>

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Differential;
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Differential;

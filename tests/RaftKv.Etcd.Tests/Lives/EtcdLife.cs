@@ -1,5 +1,4 @@
 using Etcdserverpb;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Tests.Support;
 using static RaftKv.Etcd.Tests.Lives.EtcdSession;
 

@@ -1,5 +1,3 @@
-using RaftKv.Etcd.Tests.Support;
-
 namespace RaftKv.Etcd.Tests.Lives;
 
 /// <summary>A member's directory and flags, on which etcd or raftkv runs for a while.</summary>

@@ -1,6 +1,5 @@
 using Authpb;
 using Etcdserverpb;
-using RaftKv.Etcd.Tests.Support;
 using static RaftKv.Etcd.Tests.Lives.EtcdSession;
 
 namespace RaftKv.Etcd.Tests.Lives;

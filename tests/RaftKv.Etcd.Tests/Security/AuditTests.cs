@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using RaftKv.Client;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
 

@@ -1,5 +1,3 @@
-using RaftKv.Etcd.Tests.Support;
-
 namespace RaftKv.Etcd.Tests.Security;
 
 /// <summary>A setting of the server or the tool that an unset variable has left blank never opens access.</summary>

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.WebSockets;
-using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Security;
 

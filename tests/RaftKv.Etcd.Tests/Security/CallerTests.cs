@@ -5,7 +5,6 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Client;
 using RaftKv.Etcd.Gateway;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Users;
 using RaftKv.Etcd.Wire;
 using RaftKv.Etcd.Wire.Concurrency;

@@ -4,7 +4,6 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using RaftKv.Client;
 using RaftKv.Client.Administration;
-using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Security;
 

@@ -1,5 +1,3 @@
-using RaftKv.Etcd.Tests.Support;
-
 namespace RaftKv.Etcd.Tests.Security;
 
 /// <summary>Source: docs/reference/security.md, "TLS in the server". The CA file has an intermediate without its root.</summary>

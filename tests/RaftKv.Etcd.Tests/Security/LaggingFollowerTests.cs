@@ -1,5 +1,4 @@
 using Grpc.Core;
-using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Security;
 

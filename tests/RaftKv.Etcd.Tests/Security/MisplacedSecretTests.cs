@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using Grpc.Core;
 using RaftKv.Client;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Users;
 using RaftKv.Etcd.Wire.Stored;
 using RaftKv.Raft;

@@ -1,5 +1,3 @@
-using RaftKv.Etcd.Tests.Support;
-
 namespace RaftKv.Etcd.Tests.Security;
 
 /// <summary>Source: docs/operating/security.md, "Checklist for production".</summary>

@@ -1,5 +1,3 @@
-using RaftKv.Etcd.Tests.Support;
-
 namespace RaftKv.Etcd.Tests.Security;
 
 /// <summary>How many round trips between members the server needs for a user other than root, in virtual time.</summary>

@@ -10,7 +10,6 @@ using Grpc.Net.Client;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Client;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Users;
 using RaftKv.Hosting;
 

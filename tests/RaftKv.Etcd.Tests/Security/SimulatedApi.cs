@@ -8,7 +8,6 @@ using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Services;
 using RaftKv.Etcd.Telemetry;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Users;
 using RaftKv.Etcd.Wire;
 using RaftKv.Etcd.Wire.Stored;

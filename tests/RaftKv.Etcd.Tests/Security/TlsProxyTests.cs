@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Etcdserverpb;
 using Grpc.Net.Client;
-using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Security;
 

@@ -6,7 +6,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using RaftKv.Client;
 using RaftKv.Client.Administration;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Node.Transport;
 
 namespace RaftKv.Etcd.Tests.Security;
