@@ -32,7 +32,7 @@ public sealed class EtcdctlTests
     [Fact(Explicit = true), Long]
     public async Task Record_what_etcd_answers()
     {
-        string folder = Path.Combine(Path.GetDirectoryName(OwnFile())!, "Stories", await Etcdctl.VersionAsync());
+        string folder = Path.Combine(Path.GetDirectoryName(OwnFile())!, "..", "Stories", await Etcdctl.VersionAsync());
         foreach (string name in Story.Names)
         {
             TestServer? etcd = await TestServer.StartEtcdAsync(Story.Flags);
