@@ -2,7 +2,7 @@ using RaftKv.Diagnostics;
 
 namespace RaftKv.WebConsole.Tests;
 
-/// <summary>Where the diagnosis draws its lines. Troubles in real members are planted by DoctorTests of RaftKv.Etcd.Tests.</summary>
+/// <summary>Where the diagnosis draws its lines. Troubles in real members are planted by DoctorTests of RaftKv.Cli.Tests.</summary>
 public sealed class ClusterDiagnoserTests
 {
     private static readonly DateTimeOffset Now = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);

@@ -8,7 +8,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Tests.Damage;
 
-/// <summary>Recovering the only copy on disks that are full, unreadable or lose power. The tool's tests are in RaftKv.Etcd.Tests.</summary>
+/// <summary>Recovering the only copy on disks that are full, unreadable or lose power. The tool's tests are in RaftKv.Cli.Tests.</summary>
 public sealed class MemberSalvageTests
 {
     private const string StoreFile = "store/store.db";
