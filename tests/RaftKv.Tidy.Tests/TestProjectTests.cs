@@ -68,6 +68,15 @@ public sealed class TestProjectTests
             .Select(static parts => parts[1]).Where(name => !index.Contains($"[{name}](", StringComparison.Ordinal)));
     }
 
+    [Fact]
+    public void The_index_of_eng_links_to_each_of_its_files_and_folders()
+    {
+        string index = Repository.Read("eng/README.md");
+
+        Offenders.None(Repository.Files("eng/").Select(static file => file.Split('/')[1]).Distinct()
+            .Where(name => name != "README.md" && !index.Contains($"[{name}](", StringComparison.Ordinal)));
+    }
+
     private static string FolderOf(string file) => file[..(file.LastIndexOf('/') + 1)];
 
     private static IEnumerable<string> IncludedPaths(string project, string item) =>
