@@ -105,19 +105,20 @@ public sealed class ArrowTests
 
     private static string[] TestsOf(string project) => project switch
     {
-        // The program has no test project. Its flags and commands are enumerated beside the settings of applications.
+        // The program's flags are enumerated beside the settings of applications.
         // The tests of the etcd API and of the client run its server in their own process.
         // The benchmarks measure single layers, and Writer stores the test data of a release.
         "RaftKv.Cli" =>
         [
             "RaftKv.Hosting.Tests", "RaftKv.Etcd.Tests", "RaftKv.Client.Tests", "RaftKv.Released.Tests", "RaftKv.Tests.Support.Servers",
-            "RaftKv.Load", "Writer",
+            "RaftKv.Cli.Tests", "RaftKv.Load", "Writer",
         ],
         // The tests of every layer use the simulated disk, network or members.
         "RaftKv.Testing" =>
         [
             "RaftKv.Storage.Tests", "RaftKv.Node.Tests", "RaftKv.Tests", "RaftKv.Client.Tests", "RaftKv.Hosting.Tests", "RaftKv.Etcd.Tests",
             "RaftKv.Network.Tests", "RaftKv.CustomStateMachine.Tests", "RaftKv.Testing.Tests", "RaftKv.Simulator", "RaftKv.Tests.Support.Stores",
+            "RaftKv.Testing.Stories",
         ],
         // The contenders for a lock compare their times on the node's clock.
         "RaftKv.Node" => ["RaftKv.Node.Tests", "RaftKv.LockRounds"],

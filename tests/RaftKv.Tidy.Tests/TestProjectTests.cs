@@ -23,6 +23,7 @@ public sealed class TestProjectTests
         ("RaftKv.Mutants.Tests", "RaftKv.Node.Tests/Support/BottleneckModel.cs", MutatedCopy),
         ("Behavior", "Released/Writer/", OldReleases),
         ("RaftKv.Released.Tests", "Released/Writer/", "The tests read a release's data with the types that wrote it."),
+        ("RaftKv.Cli.Tests", "RaftKv.Etcd.Tests/Lives/", "A support project would pass dotnet-etcd on to all its users."),
         ("RaftKv.Client.Tests", "RaftKv.SqliteLog.Tests/Support/SqliteCluster.cs", "A support project would pass SQLite on to all its users."),
         ("RaftKv.Site.Tests", "RaftKv.Console.Tests/Browser.cs", "A support project would pass Playwright on to all its users."),
     ];
@@ -50,7 +51,7 @@ public sealed class TestProjectTests
 
     [Theory]
     [InlineData("tests/RaftKv.Raft.Tests/", "RaftKv.Raft RaftLoop")]
-    [InlineData("tests/RaftKv.Storage.Tests/", "RaftKv.Raft RaftKv.Storage RaftKv.Testing")]
+    [InlineData("tests/RaftKv.Storage.Tests/", "RaftKv.Raft RaftKv.Storage RaftKv.Testing RaftKv.Testing.Stories")]
     [InlineData("tests/Support/Core/", "RaftKv.Raft RaftKv.Storage")]
     public void The_tests_of_Raft_and_Storage_reference_neither_the_node_nor_the_store(string folder, string references) => Assert.Equal(
         references.Split(' '),
@@ -65,6 +66,15 @@ public sealed class TestProjectTests
 
         Offenders.None(Repository.Files(folder, ".cs", ".md").Select(static file => file.Split('/')).Where(static parts => parts.Length > 2)
             .Select(static parts => parts[1]).Where(name => !index.Contains($"[{name}](", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public void The_index_of_eng_links_to_each_of_its_files_and_folders()
+    {
+        string index = Repository.Read("eng/README.md");
+
+        Offenders.None(Repository.Files("eng/").Select(static file => file.Split('/')[1]).Distinct()
+            .Where(name => name != "README.md" && !index.Contains($"[{name}](", StringComparison.Ordinal)));
     }
 
     private static string FolderOf(string file) => file[..(file.LastIndexOf('/') + 1)];
