@@ -154,7 +154,8 @@ internal sealed class NarrowLinkStory
             (SimulatedNode from, SimulatedNode to) = areOutgoing ? (_nodes[0], follower) : (follower, _nodes[0]);
             _cluster.Network.SetConnectionFault(from.Id, to.Id, isUrgent: false, fault);
         }
-        Write(8 * Second, writerCount: 3);
+        // The copies count for one election timeout, and the quorum check takes up to two. After four, a trial of the links would end it too.
+        Write(7 * Second / 2, writerCount: 3);
         Require(_cluster.Network.UrgentCopyCount > 0, "A connection that gets no response has caused no copy.");
         Require(_nodes[0].Driver!.Role != Role.Leader, "A leader that can commit nothing has stayed in office.");
     }
