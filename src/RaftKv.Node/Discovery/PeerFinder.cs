@@ -174,7 +174,9 @@ internal sealed class PeerFinder
             ResetContacts();
     }
 
-    private IEnumerable<PeerDiscoveryReport> ReportsOfDiscoveredReplicas() => _contacts.All.Where(static contact => contact.IsFoundByOwnDiscovery)
+    // A replica that has probed this node first can respond before the first lookup returns its address.
+    private IEnumerable<PeerDiscoveryReport> ReportsOfDiscoveredReplicas() => _contacts.All
+        .Where(contact => contact.IsFoundByOwnDiscovery || _discoveredReplicas.IsDiscovered(null, contact.Address, _nowTick))
         .Select(static contact => contact.LastProbeResponse).OfType<PeerDiscoveryReport>()
         .Where(report => report.ProcessRunId != _options.ProcessRunId);
 
@@ -491,7 +493,9 @@ internal sealed class PeerFinder
 
     private bool ShouldProbe(PeerContact contact)
     {
-        bool isSelfOrConnected = IsSelf(contact) || _connectionPlanner.IsConnectedAt(contact.Address);
+        // A restored member must notice a new leader of its old cluster before its wait ends, although those replicas connect to it.
+        bool isSelfOrConnected = IsSelf(contact)
+            || (_connectionPlanner.IsConnectedAt(contact.Address) && _options.RestoredMemberGuard is not { WhenCleared.IsCompleted: false });
         return contact.IsProbeDue || _nowTick - contact.ProbedAtTick >= (isSelfOrConnected ? ConnectedProbeIntervalTicks : ProbeIntervalTicks);
     }
 

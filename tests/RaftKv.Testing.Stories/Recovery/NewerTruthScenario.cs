@@ -34,8 +34,8 @@ internal static class NewerTruthScenario
         }
     }
 
-    // One of three replicas loses its disk, and an operator restores it from a copy of its cluster's state.
-    private static void RestoreBesideRunningCluster(PeersSettings peers, SplittableRandom random)
+    /// <summary>One of three replicas loses its disk, and an operator restores it from a copy of its cluster's state.</summary>
+    public static void RestoreBesideRunningCluster(PeersSettings peers, SplittableRandom random)
     {
         SimulatedCluster cluster = new(new SimulatedClusterOptions
         {
