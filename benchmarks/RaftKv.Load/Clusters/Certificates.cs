@@ -35,12 +35,12 @@ internal sealed class Certificates
         File.WriteAllText(_key, key.ExportPkcs8PrivateKeyPem());
     }
 
-    /// <summary>The flags of a member that uses them.</summary>
-    public string[] Flags =>
-    [
-        $"--cert-file={_certificate}", $"--key-file={_key}", $"--peer-cert-file={_certificate}", $"--peer-key-file={_key}",
-        $"--peer-trusted-ca-file={_authority}", "--peer-client-cert-auth",
-    ];
+    /// <summary>The flags of a member that serves its clients with TLS.</summary>
+    public string[] ClientFlags => [$"--cert-file={_certificate}", $"--key-file={_key}"];
+
+    /// <summary>The flags for mutual TLS between members.</summary>
+    public string[] PeerFlags =>
+        [$"--peer-cert-file={_certificate}", $"--peer-key-file={_key}", $"--peer-trusted-ca-file={_authority}", "--peer-client-cert-auth"];
 
     /// <summary>What a client checks a member by.</summary>
     public X509ChainPolicy Trust() => new()

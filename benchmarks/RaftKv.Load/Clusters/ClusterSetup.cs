@@ -8,6 +8,9 @@ internal sealed record ClusterSetup
     /// <summary>TLS to clients, mutual TLS between members, and calls as a user with a role that is not root.</summary>
     public bool IsSecured { get; init; }
 
+    /// <summary>Mutual TLS between members, even if clients have none.</summary>
+    public bool HasPeerTls { get => field || IsSecured; init; }
+
     /// <summary>What is done before a member first starts, with its name, its data directory and its peer URL.</summary>
     public Action<string, string, string>? Prepare { get; init; }
 

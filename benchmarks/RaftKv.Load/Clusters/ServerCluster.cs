@@ -18,8 +18,9 @@ internal sealed class ServerCluster : IDisposable
     private ServerCluster(ServerProgram program, string directory, ClusterSetup setup)
     {
         (Program, Directory) = (program, System.IO.Directory.CreateDirectory(directory).FullName);
-        _certificates = setup.IsSecured ? new Certificates(directory) : null;
-        string[] urls = [.. Loopback.FreePorts(2 * setup.Members).Select(port => $"{(setup.IsSecured ? "https" : "http")}://127.0.0.1:{port}")];
+        _certificates = setup.HasPeerTls ? new Certificates(directory) : null;
+        int[] ports = Loopback.FreePorts(2 * setup.Members);
+        string[] urls = [.. ports.Select((port, index) => Url(port, hasTls: index < setup.Members ? setup.HasPeerTls : setup.IsSecured))];
         string[] advertised =
             [.. urls[..setup.Members].Select(url => setup.Links is { } links ? $"{new Uri(url).Scheme}://{links.RelayTo(new Uri(url).Port)}" : url)];
         string all = string.Join(',', Enumerable.Range(0, setup.Members).Select(member => $"m{member}={advertised[member]}"));
@@ -33,7 +34,7 @@ internal sealed class ServerCluster : IDisposable
                 .. program.Command, $"--name=m{member}", $"--data-dir={DataDirectory(member)}", $"--initial-cluster={all}",
                 $"--listen-client-urls={client}", $"--advertise-client-urls={client}", $"--listen-peer-urls={peer}",
                 $"--initial-advertise-peer-urls={advertised[member]}", "--quota-backend-bytes=8000000000", "--log-level=error",
-                .. _certificates?.Flags ?? [], .. setup.Flags,
+                .. _certificates?.PeerFlags ?? [], .. setup.IsSecured ? _certificates!.ClientFlags : [], .. setup.Flags,
             ],
             client,
             setup.Environment);
@@ -122,6 +123,8 @@ internal sealed class ServerCluster : IDisposable
             member.Dispose();
         System.IO.Directory.Delete(Directory, recursive: true);
     }
+
+    private static string Url(int port, bool hasTls) => $"{(hasTls ? "https" : "http")}://127.0.0.1:{port}";
 
     // Root has to exist. The load runs as another user, whose permissions are looked up.
     private async Task AddUsersAsync()

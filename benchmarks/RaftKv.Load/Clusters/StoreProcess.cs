@@ -13,8 +13,9 @@ namespace RaftKv.Load.Clusters;
 /// <summary>An application with an embedded store and default options, in its own process. It measures its own calls when it is asked to.</summary>
 internal sealed class StoreProcess(int id, string members, string directory, bool usesHttpPort, bool hasSecret) : IDisposable
 {
+    public const string Secret = "the secret of a benchmark";
+
     private const string Command = "as-store";
-    private const string Secret = "the secret of a benchmark";
 
     private Process _process = null!;
 
@@ -27,8 +28,8 @@ internal sealed class StoreProcess(int id, string members, string directory, boo
         }
     }
 
-    /// <summary>Starts three that form a cluster.</summary>
-    public static StoreProcess[] StartCluster(string directory, bool usesHttpPort = false, bool hasSecret = false)
+    /// <summary>Starts three that form a cluster. A shared secret turns on TLS between them.</summary>
+    public static StoreProcess[] StartCluster(string directory, bool usesHttpPort = false, bool hasSecret = true)
     {
         string members = string.Join(',', Loopback.FreePorts(3).Index().Select(port => $"{port.Index + 1}=127.0.0.1:{port.Item}"));
         StoreProcess[] all =

@@ -6,7 +6,7 @@ using RaftKv.Node;
 
 namespace RaftKv.Load.Overview;
 
-/// <summary>The time from <c>kill -9</c> of the leader until a put succeeds on a follower. Three processes with default options.</summary>
+/// <summary>The time from <c>kill -9</c> of the leader until a put succeeds on a follower. Three processes with TLS between them.</summary>
 internal sealed class Failover : IMeasurement
 {
     private const string AtFollower = "failover after `kill -9` of the leader";
@@ -33,7 +33,8 @@ internal sealed class Failover : IMeasurement
             await MeasureEmbeddedAsync(Path.Combine(directory, $"http{run}"), usesHttpPort: true, embedded);
             foreach ((ServerProgram program, Readings readings) in servers)
             {
-                using ServerCluster cluster = await ServerCluster.StartAsync(program, Path.Combine(directory, program.Name));
+                using ServerCluster cluster =
+                    await ServerCluster.StartAsync(program, Path.Combine(directory, program.Name), new() { HasPeerTls = true });
                 await MeasureAsync(cluster, readings);
             }
         }

@@ -2,7 +2,7 @@ namespace RaftKv.Load.Overview;
 
 /// <summary>
 /// Latency, throughput and memory of three processes with an embedded store, of the two servers, and the <see cref="Floor"/>. They take turns, each
-/// run with a new cluster.
+/// run with a new cluster. All but the floor have TLS between their members.
 /// </summary>
 internal sealed class Puts : IMeasurement
 {
@@ -30,7 +30,8 @@ internal sealed class Puts : IMeasurement
             await MeasureEmbeddedAsync(folder, keys, options, embedded);
             foreach ((ServerProgram program, Readings readings) in servers)
             {
-                using ServerCluster cluster = await ServerCluster.StartAsync(program, Path.Combine(folder, program.Name));
+                using ServerCluster cluster =
+                    await ServerCluster.StartAsync(program, Path.Combine(folder, program.Name), new() { HasPeerTls = true });
                 await MeasureAsync(cluster, keys, options, readings);
             }
             Directory.Delete(folder, recursive: true);
