@@ -94,9 +94,9 @@ internal sealed class LoadOptions(ParseResult parsed)
         RootCommand command = new("Measures RaftKv beside its peers, and prints each figure with its target.")
         {
             NamesArgument,
-            Count("--seconds", "Length of a run (20; steady: 30; costs: 2; groups: 3; overload: 12 to 20)"),
+            Count("--seconds", "Length of a run (20; steady: 30; costs: 2; groups: 3; overload: 12 to 20; zones: 1)"),
             Count("--runs", "How often a comparison is repeated (3; costs: 5; engine: 15; overload: 1)"),
-            Count("--warm-up", "Seconds of load before measuring (2; at most: costs 20, postgres 60, overload 4); a non-native server needs 15"),
+            Count("--warm-up", "Seconds of load first (2; at most: costs 20, postgres 60, overload 4, zones 10); a non-native server needs 15"),
             Counts("--rates", "Requests a second of the steady load (500)"),
             Counts("--clients", "Callers, each with one request in flight"),
             Count("--size", "Bytes of a value or a proposal (256)"),
@@ -121,6 +121,7 @@ internal sealed class LoadOptions(ParseResult parsed)
                     + $"For engine: some of {string.Join(',', Storage.EngineCosts.RowNames)}. "
                     + $"For costs: some of {string.Join(',', Databases.MemberCosts.RowNames)}. "
                     + $"For overload: some of {string.Join(',', Overload.Overloads.RowNames)}. "
+                    + $"For zones: some of {string.Join(',', Overview.Zones.RowNames)}. "
                     + "For breadth: names from its output, or their beginnings with *",
             },
             new Option<bool>("--on-leader") { Description = "For overload: the leader's replica floods, instead of a follower's" },

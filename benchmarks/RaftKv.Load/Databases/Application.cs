@@ -77,6 +77,8 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
                 return await CallAsync(operation, Deployment.ShareOf(Number(callers), process), TimeSpan.FromMilliseconds(Number(millis)));
             case ["call-alone", var operation, var millis]:
                 return await CallAsync(operation, callers: 1, TimeSpan.FromMilliseconds(Number(millis)));
+            case ["time", var operation, var millis, var otherCallers]:
+                return await LoneCaller.TimeAsync(() => StartCall(operation, 1 + process), Number(millis), Number(otherCallers));
             case ["progress"]:
                 return deliveries.Progress();
             case ["latencies"]:
@@ -101,22 +103,7 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
             for (int count = 0; ; count++)
             {
                 long before = Stopwatch.GetTimestamp();
-                await (operation switch
-                {
-                    "update" => Data.UpdateAsync(),
-                    "counter" => Data.AddAsync(),
-                    "counters" => Member.AddToAnyAsync(),
-                    "read" => Member.GetAsync(),
-                    "put" => Member.PutAsync(),
-                    "expiring" => Member.PutExpiringAsync(),
-                    "lock" => backend.LockAsync(0),
-                    "locks" or "lone-lock" => backend.LockAsync(number),
-                    "await-read" => Member.AwaitGetAsync(),
-                    "await-put" => Member.AwaitPutAsync(),
-                    "cache" => Member.SetAndGetCachedAsync(number),
-                    "decorated-locks" => Member.LockDecoratedAsync(number),
-                    _ => throw new FormatException($"'{operation}' is not an operation."),
-                });
+                await StartCall(operation, number);
                 slowest = Math.Max(slowest, Stopwatch.GetElapsedTime(before).TotalMilliseconds);
                 if (Stopwatch.GetElapsedTime(start) > length)
                     return (count, slowest, (count + 1) / Stopwatch.GetElapsedTime(start).TotalSeconds);
@@ -124,4 +111,24 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
         }));
         return [results.Sum(static one => one.Count), results.Max(static one => one.Slowest), results.Sum(static one => one.Rate)];
     }
+
+    // The number is unique to a caller, and selects its own key or lock.
+    private Task StartCall(string operation, int number) => operation switch
+    {
+        "update" => Data.UpdateAsync(),
+        "counter" => Data.AddAsync(),
+        "counters" => Member.AddToAnyAsync(),
+        "read" => Member.GetAsync(),
+        "put" => Member.PutAsync(),
+        "own-read" => Member.GetAsync(number),
+        "own-put" => Data.PutAsync(number),
+        "expiring" => Member.PutExpiringAsync(),
+        "lock" => backend.LockAsync(0),
+        "locks" or "lone-lock" => backend.LockAsync(number),
+        "await-read" => Member.AwaitGetAsync(),
+        "await-put" => Member.AwaitPutAsync(),
+        "cache" => Member.SetAndGetCachedAsync(number),
+        "decorated-locks" => Member.LockDecoratedAsync(number),
+        _ => throw new FormatException($"'{operation}' is not an operation."),
+    };
 }

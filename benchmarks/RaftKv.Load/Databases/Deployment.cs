@@ -42,11 +42,15 @@ internal sealed class Deployment(string system) : IDisposable
     /// <summary>One process's part of a number of callers, handlers or items.</summary>
     public static int ShareOf(int total, int process) => (total + Processes - 1 - process) / Processes;
 
-    public async Task StartAsync(string address, string directory, params KeyValuePair<string, string>[] variables)
+    public Task StartAsync(string address, string directory, params KeyValuePair<string, string>[] variables) =>
+        StartAsync(_ => address, directory, variables);
+
+    /// <summary>Starts applications that each reach the system at their own address.</summary>
+    public async Task StartAsync(Func<int, string> addressOf, string directory, params KeyValuePair<string, string>[] variables)
     {
         for (int number = 0; number < Processes; number++)
             _processes.Add(ChildProcess.Start([Command, system, $"{number}", directory, Libraries, .. Settings], variables));
-        await SendAsync(address);
+        await Task.WhenAll(Enumerable.Range(0, Processes).Select(number => SendAsync(number, addressOf(number))));
     }
 
     /// <summary>Runs a command in all processes at once.</summary>

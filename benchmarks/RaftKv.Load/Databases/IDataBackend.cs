@@ -6,6 +6,9 @@ internal interface IDataBackend : ILockBackend
     /// <summary>Whether this process is the leader of its cluster.</summary>
     bool IsLeader { get; }
 
+    /// <summary>Commits a value of 256 bytes under a numbered key.</summary>
+    Task PutAsync(int number);
+
     Task EnqueueAsync(string queue);
 
     /// <summary>Enqueues a backlog in the fastest way.</summary>

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Text.Json;
 using System.Threading.Channels;
 using Npgsql;
@@ -12,12 +13,15 @@ internal sealed class PostgresBackend(NpgsqlDataSource source, Deliveries delive
         CREATE TABLE grouped_items (name int, id bigserial, value text NOT NULL, PRIMARY KEY (name, id));
         CREATE TABLE item_groups (name int PRIMARY KEY, head bigint);
         CREATE INDEX ON item_groups (head);
+        CREATE TABLE pairs (key int PRIMARY KEY, value bytea NOT NULL);
         CREATE TABLE numbers (name text PRIMARY KEY, value bigint NOT NULL);
         INSERT INTO numbers VALUES ('updated', 0), ('counter', 0);
         -- The queue is often empty when it is analyzed, and a plan for an empty table would scan the whole backlog for each item.
         ALTER DATABASE postgres SET enable_seqscan = off;
         ALTER DATABASE postgres SET enable_sort = off;
         """;
+
+    private const string Put = "INSERT INTO pairs VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = excluded.value";
 
     private const string Insert =
         "WITH added AS (INSERT INTO items (queue, value) SELECT $1, $2 FROM generate_series(1, $3)) SELECT pg_notify($4, $1)";
@@ -68,6 +72,8 @@ internal sealed class PostgresBackend(NpgsqlDataSource source, Deliveries delive
         backend.Background = Task.WhenAny([.. loops, ListenAsync(listener)]).Unwrap();
         return backend;
     }
+
+    public Task PutAsync(int number) => RunAsync(Put, number, RandomNumberGenerator.GetBytes(RaftKvBackend.ValueBytes));
 
     public Task EnqueueAsync(string queue) => RunAsync(Insert, queue, NewItem(), 1, "item");
 

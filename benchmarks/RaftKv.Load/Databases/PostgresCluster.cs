@@ -4,7 +4,10 @@ using Npgsql;
 namespace RaftKv.Load.Databases;
 
 /// <summary>A PostgreSQL primary and two standbys on loopback. A commit waits for the flushes of the primary and of either standby.</summary>
-internal sealed class PostgresCluster(string directory, SlowFlushes flushes) : IDisposable
+/// <param name="directory">Where the servers' files are.</param>
+/// <param name="flushes">The delay of each flush, or null for none.</param>
+/// <param name="links">The relays between the primary's zone and those of the standbys, or null for direct connections.</param>
+internal sealed class PostgresCluster(string directory, SlowFlushes? flushes, DelayedLinks? links = null) : IDisposable
 {
     private const string Installations = "/usr/lib/postgresql";
     private const string User = "postgres";
@@ -13,18 +16,22 @@ internal sealed class PostgresCluster(string directory, SlowFlushes flushes) : I
     private readonly string _password = RandomNumberGenerator.GetHexString(32);
     private readonly int[] _ports = Loopback.FreePorts(3);
     private readonly List<ServerProcess> _servers = [];
+    private int _remotePrimaryPort;
 
-    public string ConnectionString => $"Host=127.0.0.1;Port={_ports[0]};Username={User};Password={_password};SSL Mode=Disable;"
-        + "GSS Encryption Mode=Disable;Max Auto Prepare=32;No Reset On Close=true";
+    public string ConnectionString => ConnectionStringTo(_ports[0]);
+
+    /// <summary>The connection to the primary from a standby's zone, once the cluster has started.</summary>
+    public string RemoteConnectionString => ConnectionStringTo(_remotePrimaryPort);
 
     public string Version => ChildProcess.Output(Path.Combine(_programs, "postgres"), "--version").Trim();
 
     public async Task StartAsync()
     {
+        _remotePrimaryPort = links?.RelayTo(_ports[0]).Port ?? _ports[0];
         CreateDirectories();
         foreach ((int number, int port) in _ports.Index())
         {
-            _servers.Add(new ServerProcess(Command("postgres", "-D", DataOf(number), "-p", $"{port}"), $"127.0.0.1:{port}", flushes.Variables));
+            _servers.Add(new ServerProcess(Command("postgres", "-D", DataOf(number), "-p", $"{port}"), $"127.0.0.1:{port}", flushes?.Variables));
             _servers[^1].Start();
         }
         await using NpgsqlDataSource source = NpgsqlDataSource.Create(ConnectionString);
@@ -84,7 +91,7 @@ internal sealed class PostgresCluster(string directory, SlowFlushes flushes) : I
             wal_sync_method = fdatasync
             synchronous_commit = on
             synchronous_standby_names = 'ANY 1 (*)'
-            primary_conninfo = 'host=127.0.0.1 port={_ports[0]} user={User} password={_password}'
+            primary_conninfo = 'host=127.0.0.1 port={_remotePrimaryPort} user={User} password={_password}'
             wal_retrieve_retry_interval = 100ms
             wal_keep_size = 1GB
 
@@ -97,6 +104,9 @@ internal sealed class PostgresCluster(string directory, SlowFlushes flushes) : I
         // Otherwise the kernel would write the new files back during a measurement.
         ChildProcess.Output("sync", "--file-system", directory);
     }
+
+    private string ConnectionStringTo(int port) => $"Host=127.0.0.1;Port={port};Username={User};Password={_password};SSL Mode=Disable;"
+        + "GSS Encryption Mode=Disable;Max Auto Prepare=32;No Reset On Close=true";
 
     private string DataOf(int number) => Path.Combine(directory, $"server{number}");
 

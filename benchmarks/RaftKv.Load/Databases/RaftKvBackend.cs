@@ -16,9 +16,10 @@ internal sealed class RaftKvBackend(KeyValueStore store, IDistributedCache cache
     /// <summary>The setting for a member without queue handlers, whose watches would add to the cost of other work.</summary>
     public const string NoHandlers = "--Handlers=false";
 
+    public const int ValueBytes = 256;
+
     private const int Producers = 64;
     private const int KeyCount = 100_000;
-    private const int ValueBytes = 256;
 
     private static readonly PutOptions Expiring = new() { TimeToLive = TimeSpan.FromHours(1) };
 
@@ -84,6 +85,10 @@ internal sealed class RaftKvBackend(KeyValueStore store, IDistributedCache cache
     public Task GetAsync() => store.GetAsync(AnyKey()).AsTask();
 
     public Task PutAsync() => store.PutAsync(AnyKey(), AnyValue()).AsTask();
+
+    public async Task GetAsync(int number) => await store.GetAsync(_keys[number]);
+
+    public async Task PutAsync(int number) => await store.PutAsync(_keys[number], AnyValue());
 
     public async Task AwaitGetAsync() => await store.GetAsync(AnyKey());
 
