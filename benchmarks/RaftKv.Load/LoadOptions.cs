@@ -127,7 +127,7 @@ internal sealed class LoadOptions(ParseResult parsed)
             new Option<bool>("--on-leader") { Description = "For overload: the leader's replica floods, instead of a follower's" },
             new Option<string>("--disk") { Description = "For postgres: only the real disk, or only 5 ms flushes" }
                 .AcceptOnlyFromAmong("real", "slow"),
-            new Option<string>("--profile") { Description = "For postgres: a folder for a CPU profile of RaftKv in each row; needs perf" },
+            new Option<string>("--profile") { Description = "For postgres and member-tls: a folder for RaftKv's CPU profiles; needs perf" },
             new Option<string>("--shop") { Description = "For starts: samples/Orders as a native program" },
             new Option<string>("--release") { Description = "A release's built clone, to measure beside this build; see benchmarks/README.md" },
             new Option<string>("--directory") { Description = "A folder on the disk to be measured (the temporary one)" },

@@ -28,6 +28,10 @@ internal sealed class StoreProcess(int id, string members, string directory, boo
         }
     }
 
+    public int ProcessId => _process.Id;
+
+    public TimeSpan ProcessorTime => _process.TotalProcessorTime;
+
     /// <summary>Starts three that form a cluster. A shared secret turns on TLS between them.</summary>
     public static StoreProcess[] StartCluster(string directory, bool usesHttpPort = false, bool hasSecret = true)
     {
