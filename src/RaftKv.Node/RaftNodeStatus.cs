@@ -69,6 +69,9 @@ public sealed class RaftNodeStatus
     /// <summary>The term in which this member leads, or null. A leader that has stopped or has no usable state must not act as the leader.</summary>
     internal Term? TermIfLeader => StopReason is null && !IsRebuilding && !IsPartiallyRestored && Raft.Role == Role.Leader ? Raft.Term : null;
 
+    /// <summary>How many entries beyond its own commit index this member, as the leader of this term, has allowed a follower to commit.</summary>
+    internal long UncommittedReportedCount => Math.Max(0, Raft.Reported.Value - Raft.Commit.Value);
+
     /// <summary>Why no leader can be elected, and the remedy. Null if no such reason is known.</summary>
     internal string? ElectionStallReason { get; init; }
 

@@ -97,8 +97,11 @@ public sealed class RaftCore
     internal IdleFollower? AsIdleFollower =>
         _protocol is { Role: FollowerRole, IsVoteDurable: true, IsWritingToDisk: false, Quiescence.IsQuiesced: false } && Leader != NodeId.None
             && Commit == _protocol.Log.LastIndex && !_runner.IsFaulted
-            ? new IdleFollower(_protocol.HeaderTo(Leader), Commit)
+            ? new IdleFollower(_protocol.HeaderTo(Leader), Commit, _protocol.DurableIndexToShow)
             : null;
+
+    /// <inheritdoc cref="Protocol.ReportedIndex"/>
+    internal LogIndex Reported => _protocol.ReportedIndex;
 
     /// <summary>The last entry of the log, and the last durable one.</summary>
     internal (LogIndex Last, LogIndex Durable) LogEnd => (_protocol.Log.LastIndex, _protocol.Log.DurableIndex);

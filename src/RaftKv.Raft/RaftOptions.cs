@@ -215,6 +215,12 @@ public sealed class RaftOptions
     /// </value>
     public bool Audit { get; init; } = AppContext.TryGetSwitch("RaftKv.Audit", out bool isOn) && isOn;
 
+    /// <summary>
+    /// Whether followers may commit their own writes (<c>DurabilityReporter</c>). It is not public, because the format numbers of an
+    /// application's own loop do not show whether its peers can read a <c>DurabilityReport</c>.
+    /// </summary>
+    internal bool CommitsOnFollowers { get; init; }
+
     /// <summary>The memory limits that apply until <see cref="RaftCore.Limit"/> is called.</summary>
     public EntryLimits EntryLimits => new(EntryWindowBytes, ApplyBytesMax, UnwrittenBytes: long.MaxValue);
 

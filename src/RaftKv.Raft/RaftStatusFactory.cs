@@ -17,6 +17,7 @@ internal static class RaftStatusFactory
             VotedFor = protocol.VotedFor,
             Leader = protocol.Leader,
             Commit = protocol.CommitIndex,
+            Reported = protocol.ReportedIndex,
             Applied = protocol.ApplyFlow.AppliedIndex,
             Last = protocol.Log.LastPosition,
             Durable = protocol.Log.DurableIndex,

@@ -12,6 +12,8 @@ internal sealed class RunTotals
     private long _commands;
     private long _readShortcuts;
     private long _runsWithReadShortcuts;
+    private long _durabilityReports;
+    private long _runsWithDurabilityReports;
     private long _simulatedMicros;
 
     /// <summary>Runs whose checks gave up.</summary>
@@ -28,6 +30,8 @@ internal sealed class RunTotals
         _commands += result.Commands;
         _readShortcuts += result.ReadShortcuts;
         _runsWithReadShortcuts += result.ReadShortcuts > 0 ? 1 : 0;
+        _durabilityReports += result.DurabilityReports;
+        _runsWithDurabilityReports += result.DurabilityReports > 0 ? 1 : 0;
         _simulatedMicros += result.SimulatedMicros;
     }
 
@@ -37,6 +41,7 @@ internal sealed class RunTotals
         double simulated = _simulatedMicros / 1e6;
         return string.Create(CultureInfo.InvariantCulture,
             $"{_runs} runs, {simulated:F0} s simulated in {wallSeconds:F1} s ({simulated / wallSeconds:F0} to 1), {_actions} actions, "
-            + $"{_commands} commands, {_readShortcuts} follower reads without a round in {_runsWithReadShortcuts} runs, {Undecided} undecided");
+            + $"{_commands} commands, {_readShortcuts} follower reads without a round in {_runsWithReadShortcuts} runs, "
+            + $"{_durabilityReports} durability reports in {_runsWithDurabilityReports} runs, {Undecided} undecided");
     }
 }

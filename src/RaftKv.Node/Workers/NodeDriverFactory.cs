@@ -177,6 +177,7 @@ internal sealed class NodeDriverFactory(GroupParts group)
         HeartbeatTicks = _options.HeartbeatTicks,
         ElectionDelayTicks = _options.ElectionDelayTicks,
         LeaseReads = _options.LeaseReads,
+        CommitsOnFollowers = true,
         Formats = _options.SupportedLogFormats,
         RaisesFormat = _options.ActivatesFormats,
         QuiesceTicks = _options.QuiesceTicks,

@@ -9,13 +9,14 @@ namespace RaftKv.Raft.Messages;
 /// </remarks>
 /// <param name="ToLeader">The header of the follower's messages to its leader.</param>
 /// <param name="Commit">The follower's last entry, which is committed.</param>
-internal readonly record struct IdleFollower(MessageHeader ToLeader, LogIndex Commit)
+/// <param name="Durable">The <see cref="HeartbeatResponse.Durable"/> of its responses.</param>
+internal readonly record struct IdleFollower(MessageHeader ToLeader, LogIndex Commit, LogIndex? Durable)
 {
     /// <summary>Returns null unless the message is a heartbeat that tells the follower nothing new.</summary>
     public HeartbeatResponse? RespondTo(Message message) =>
         message is Heartbeat { Round: > 0, Quiesce: false } heartbeat && heartbeat.Commit == Commit && heartbeat.Term == ToLeader.Term
             && heartbeat.From == ToLeader.To && heartbeat.To == ToLeader.From
-            ? new HeartbeatResponse { Header = ToLeader, Round = heartbeat.Round }
+            ? new HeartbeatResponse { Header = ToLeader, Round = heartbeat.Round, Durable = Durable }
             : null;
 
     /// <summary>Returns a heartbeat that has the effect of an answered one, and needs no response.</summary>

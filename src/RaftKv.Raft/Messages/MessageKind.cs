@@ -53,4 +53,7 @@ public enum MessageKind : byte
 
     /// <summary>Reports the progress of a snapshot transfer to the leader.</summary>
     SnapshotReport = 17,
+
+    /// <summary>Tells a follower how far the leader's log is durable. Only the members of a <c>RaftNode</c> group send it.</summary>
+    DurabilityReport = 18,
 }

@@ -38,11 +38,11 @@ internal sealed class MessagePool(int busyCores)
         return message;
     }
 
-    public HeartbeatResponse RentHeartbeatResponse(in MessageHeader header, long round)
+    public HeartbeatResponse RentHeartbeatResponse(in MessageHeader header, long round, LogIndex? durableIndex = null)
     {
         HeartbeatResponse message = _heartbeatResponses.TakeOrNull() ?? new HeartbeatResponse(header);
         message.ResetHeaderForReuse(header);
-        message.SetBody(round);
+        message.SetBody(round, durableIndex);
         return message;
     }
 

@@ -13,6 +13,10 @@ internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> takeNextSe
     // In the order of arrival: the reads of each batch in flight, and then those that wait for a batch.
     private readonly Queue<long> _requestIds = new();
     private readonly Queue<(long Sequence, long StartTick, int ReadCount)> _batches = new();
+
+    // Responses whose read index is not committed yet, at most one for each batch in flight.
+    private readonly Queue<(long Sequence, LogIndex ReadIndex)> _heldResponses = new();
+    private long _newestHeldSequence;
     private int _waitingCount;
 
     // Advances only while a batch is in flight.
@@ -72,11 +76,25 @@ internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> takeNextSe
         return confirmedRequestIds;
     }
 
+    /// <summary>Keeps a response until its read index is committed. Its reads time out and are retried as if it had not arrived.</summary>
+    public void HoldResponse(long sequence, LogIndex readIndex)
+    {
+        if (_batches.Count == 0 || sequence < _batches.Peek().Sequence || sequence > NewestSequence || sequence <= _newestHeldSequence)
+            return;
+        _newestHeldSequence = sequence;
+        _heldResponses.Enqueue((sequence, readIndex));
+    }
+
+    /// <summary>Removes and returns the oldest response that was held, if its read index is committed.</summary>
+    public (long Sequence, LogIndex ReadIndex)? TakeCommittedResponse(LogIndex commitIndex) =>
+        _heldResponses.Count > 0 && _heldResponses.Peek().ReadIndex <= commitIndex ? _heldResponses.Dequeue() : null;
+
     public IReadOnlyList<long> TakeAll()
     {
         List<long> allRequestIds = [.. _requestIds];
         _requestIds.Clear();
         _batches.Clear();
+        _heldResponses.Clear();
         _waitingCount = 0;
         MustSendReadIndexRequest = false;
         return allRequestIds;
@@ -84,7 +102,9 @@ internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> takeNextSe
 
     private void MoveOldestBatchTo(List<long> requestIds)
     {
-        int readCount = _batches.Dequeue().ReadCount;
+        (long sequence, _, int readCount) = _batches.Dequeue();
+        if (_heldResponses.Count > 0 && _heldResponses.Peek().Sequence == sequence)
+            _heldResponses.Dequeue();
         for (int i = 0; i < readCount; i++)
             requestIds.Add(_requestIds.Dequeue());
         MustSendReadIndexRequest &= _batches.Count > 0;

@@ -46,6 +46,15 @@ internal sealed class PeerProgress(NodeId id, LogIndex nextIndex, RaftOptions op
     /// <summary>The commit index that the peer will know once all sent messages arrive.</summary>
     public LogIndex SentCommitIndex { get; set; }
 
+    /// <summary>The last entry that the peer has forwarded, if it may get a report for it.</summary>
+    public LogIndex ForwardedIndex { get; set; }
+
+    /// <summary>The highest index that the leader has reported to the peer as durable.</summary>
+    public LogIndex ReportedIndex { get; set; }
+
+    /// <summary>The peer's durable index, from its response to the latest round for which it has sent one.</summary>
+    public (long Round, LogIndex Index) ShownDurable { get; set; }
+
     /// <summary>Whether a probe is in flight. Used only in the Probe state.</summary>
     public bool IsProbeInFlight { get; set; }
 

@@ -11,10 +11,15 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
     private readonly ForwardedReadQueue _forwardedReads = new(2 * protocol.Options.ElectionTicks, protocol.NextReadSequence);
     private int _electionElapsedTicks;
 
+    // The highest index that the leader has reported as durable. A role never outlasts its term, so all reports are from one leader.
+    private LogIndex _leaderDurableIndex;
+
     public override Role Kind => Role.Follower;
 
     public override bool HasRecentLeaderContact =>
         Protocol.Options.CheckQuorum && Protocol.Leader != NodeId.None && _electionElapsedTicks < Protocol.Options.ElectionTicks;
+
+    public override bool AwaitsWriteForReport => _leaderDurableIndex > Protocol.CommitIndex;
 
     /// <summary>Restarts the election timeout, after a message from the leader or a granted vote (Raft 5.2).</summary>
     public void ResetElectionTimer() => _electionElapsedTicks = 0;
@@ -30,6 +35,8 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
     }
 
     public override void OnLeaderChanged() => _forwardedReads.OnLeaderChanged();
+
+    public override void OnPersisted() => CommitReportedEntries();
 
     public override void Tick()
     {
@@ -72,6 +79,8 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
                 return ReceiveStatus.Accepted;
             case MessageKind.ReadIndexResponse:
                 return Receive((ReadIndexResponse)message);
+            case MessageKind.DurabilityReport:
+                return Receive((DurabilityReport)message);
             case MessageKind.ProposeResponse:
                 return Receive((ProposeResponse)message);
             case MessageKind.ProposeRequest:
@@ -115,6 +124,8 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
 
     public override void EmitPendingOutput()
     {
+        while (_forwardedReads.TakeCommittedResponse(Protocol.CommitIndex) is (var sequence, var readIndex))
+            ConfirmReads(sequence, readIndex);
         _forwardedReads.StartBatchForWaitingReads(Protocol.ReadRoundsInFlightMax);
         if (Protocol.Leader == NodeId.None)
             return;
@@ -164,8 +175,10 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
             return ReceiveStatus.IndexPastEnd;
         if (!hasLostEntries)
             Protocol.CommitTo(LogIndex.Min(heartbeat.Commit, Protocol.PossiblyAcknowledgedIndexMax));
+        // After a loss, the durable index no longer bounds what this member has committed.
+        LogIndex? durableIndex = hasLostEntries ? null : Protocol.DurableIndexToShow;
         if (heartbeat.Round > 0)
-            Protocol.Send(Protocol.MessagePool.RentHeartbeatResponse(Protocol.HeaderTo(heartbeat.From), heartbeat.Round));
+            Protocol.Send(Protocol.MessagePool.RentHeartbeatResponse(Protocol.HeaderTo(heartbeat.From), heartbeat.Round, durableIndex));
         if (heartbeat.Quiesce)
             QuiesceOrRespond(heartbeat);
         return hasLostEntries ? ReceiveStatus.IndexPastEnd : ReceiveStatus.Accepted;
@@ -189,10 +202,36 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
         // would report the commit only after this member's acknowledgement has reached the leader.
         if (Protocol.Log.Contains(new LogPosition(response.Term, response.Index)))
             Protocol.CommitTo(response.Index);
-        IReadOnlyList<long> confirmedRequestIds = _forwardedReads.TakeIdsCompletedByResponse(response.Sequence);
+        return ConfirmReads(response.Sequence, response.Index) ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
+    }
+
+    private ReceiveStatus Receive(DurabilityReport report)
+    {
+        _leaderDurableIndex = LogIndex.Max(_leaderDurableIndex, report.Index);
+        CommitReportedEntries();
+        if (report.Session == Protocol.Options.Session)
+            _forwardedReads.HoldResponse(report.Sequence, report.Index);
+        return ReceiveStatus.Accepted;
+    }
+
+    // An entry of this term is committed once it is durable on the leader and here, because this member has not voted in a later term. An earlier
+    // disk of this member may have, and the report may have been meant for that disk.
+    private void CommitReportedEntries()
+    {
+        LogIndex index = LogIndex.Min(_leaderDurableIndex, Protocol.Log.DurableIndex);
+        if (index <= Protocol.CommitIndex || Protocol.Log.TermAt(index) != Protocol.Term)
+            return;
+        if (Protocol.Configurations.ConfigurationAt(index).IncarnationOf(Protocol.Self) == Protocol.Options.Incarnation)
+            Protocol.CommitTo(index);
+    }
+
+    // Returns false if no read waited for the response.
+    private bool ConfirmReads(long sequence, LogIndex readIndex)
+    {
+        IReadOnlyList<long> confirmedRequestIds = _forwardedReads.TakeIdsCompletedByResponse(sequence);
         foreach (long requestId in confirmedRequestIds)
-            Protocol.Outbox.Add(new ReadResult(requestId, ReadOutcome.Confirmed, response.Index));
-        return confirmedRequestIds.Count > 0 ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
+            Protocol.Outbox.Add(new ReadResult(requestId, ReadOutcome.Confirmed, readIndex));
+        return confirmedRequestIds.Count > 0;
     }
 
     private ReceiveStatus Receive(ProposeResponse response)

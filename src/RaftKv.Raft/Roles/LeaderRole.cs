@@ -9,6 +9,7 @@ namespace RaftKv.Raft.Roles;
 internal sealed class LeaderRole : RaftRoleBase
 {
     private readonly LogReplicator _replicator;
+    private readonly DurabilityReporter _reporter;
     private readonly ReadIndexCoordinator _readCoordinator;
     private readonly LeaderMembershipManager _membership;
     private readonly LeadershipTransfer _leadershipTransfer;
@@ -25,12 +26,15 @@ internal sealed class LeaderRole : RaftRoleBase
         _membership = new LeaderMembershipManager(protocol, _replicator);
         _leadershipTransfer = new LeadershipTransfer(protocol, _replicator);
         _slowLeaderPolicy = new SlowLeaderPolicy(protocol, _replicator);
-        _readCoordinator = new ReadIndexCoordinator(protocol, _replicator, _leadershipTransfer);
+        _reporter = new DurabilityReporter(protocol, _replicator);
+        _readCoordinator = new ReadIndexCoordinator(protocol, _replicator, _leadershipTransfer, _reporter);
     }
 
     public override Role Kind => Role.Leader;
 
     public override bool HasRecentLeaderContact => Protocol.Options.CheckQuorum;
+
+    public override bool AwaitsWriteForReport => _reporter.HasUnreportedEntries;
 
     public LogReplicator Replicator => _replicator;
 
@@ -76,6 +80,7 @@ internal sealed class LeaderRole : RaftRoleBase
     public override void OnConfigurationChanged()
     {
         _replicator.SyncPeersWithConfiguration();
+        _reporter.OnConfigurationChanged();
         _membership.OnConfigurationChanged();
         _leadershipTransfer.OnConfigurationChanged();
     }
@@ -104,6 +109,7 @@ internal sealed class LeaderRole : RaftRoleBase
         if (++_ticksSinceHeartbeat < Protocol.Options.HeartbeatTicks)
             return;
         _ticksSinceHeartbeat = 0;
+        _reporter.OnHeartbeatInterval();
         _replicator.ProbeStalledPeers();
         if (MayQuiesce())
             QuiesceGroup();
@@ -115,10 +121,12 @@ internal sealed class LeaderRole : RaftRoleBase
 
     public override void EmitPendingOutput()
     {
+        _readCoordinator.CompleteReadsAwaitingCommit();
         _readCoordinator.StartRoundForWaitingReads();
         if (!_leadershipTransfer.IsInProgress)
             _membership.StartAutomaticChangeIfDue();
         _replicator.SendPendingAppends();
+        _reporter.SendDueReports();
         _leadershipTransfer.SendTimeoutNowIfDue();
         if (_membership.IsLeaderRemoved)
             StepDown(_leadershipTransfer.FindBestTarget());
@@ -263,6 +271,8 @@ internal sealed class LeaderRole : RaftRoleBase
             return ReceiveStatus.Malformed;
         peer.IsActiveSinceQuorumCheck = true;
         peer.AcknowledgedHeartbeatRound = Math.Max(peer.AcknowledgedHeartbeatRound, response.Round);
+        if (response.Durable is { } durableIndex && response.Round > peer.ShownDurable.Round)
+            peer.ShownDurable = (response.Round, durableIndex);
         _readCoordinator.CompleteConfirmedReads();
         return ReceiveStatus.Accepted;
     }
@@ -292,6 +302,8 @@ internal sealed class LeaderRole : RaftRoleBase
             if (!_deduplicator.TryMarkSeen(request.From, request.Session, singleProposal[0].RequestId))
                 continue;
             LogPosition position = status == ProposeStatus.Appended ? Append(EntryKind.Command, singleProposal[0].Payload) : default;
+            if (status == ProposeStatus.Appended)
+                _reporter.OnForwarded(request.From, position.Index);
             results.Add(new ProposalResult(singleProposal[0].RequestId, status, position, Protocol.Self));
         }
         if (results.Count == 0)

@@ -212,7 +212,8 @@ internal sealed class LogReplicator
             {
             }
             LogIndex commitIndex = LogIndex.Min(peer.MatchIndex, _protocol.CommitIndex);
-            if (commitIndex > peer.SentCommitIndex)
+            // A peer has committed the reported entries by the time that it acknowledges them.
+            if (commitIndex > LogIndex.Max(peer.SentCommitIndex, peer.ReportedIndex))
                 SendHeartbeat(peer, round: 0);
         }
     }

@@ -89,6 +89,18 @@ internal sealed class Protocol
     public LogIndex CommitIndex { get; private set; }
 
     /// <summary>
+    /// The highest index that this member, as the leader of this term, has reported to a follower as durable. That follower may have committed and
+    /// acknowledged it, even while <see cref="CommitIndex"/> is lower.
+    /// </summary>
+    public LogIndex ReportedIndex { get; set; }
+
+    /// <summary>The durable index for a heartbeat response, or null until a committed format shows that every leader can read it.</summary>
+    public LogIndex? DurableIndexToShow =>
+        Options.CommitsOnFollowers && Configurations.ConfigurationAt(CommitIndex).Format.Library >= DurabilityReport.FirstFormat
+            ? Log.DurableIndex
+            : null;
+
+    /// <summary>
     /// The forwarded proposals that this member received as the leader of this term. Null if it has not led this term since startup.
     /// </summary>
     public ProposalDeduplicator? Deduplicator { private get; set; }
@@ -191,7 +203,7 @@ internal sealed class Protocol
     public bool IsWritingToDisk => Log.IsWriting || _hardState.IsWriting;
 
     /// <inheritdoc cref="RaftCore.IsWaitingForWrite"/>
-    public bool IsWaitingForWrite => CommitIndex > Log.DurableIndex || _hardState.IsWriting
+    public bool IsWaitingForWrite => CommitIndex > Log.DurableIndex || _hardState.IsWriting || Role.AwaitsWriteForReport
         || (Role is LeaderRole leader
             && (Configuration.Voters.Length == 1 || !Configuration.Witnesses.IsEmpty || leader.Replicator.HighestMatchIndex > CommitIndex));
 
@@ -234,6 +246,7 @@ internal sealed class Protocol
         if (term > Term)
         {
             (Term, VotedFor, _lastIndexMatchingLeader, Deduplicator) = (term, NodeId.None, LogIndex.Zero, null);
+            ReportedIndex = LogIndex.Zero;
             EarlyElection.EndEarlyElection();
         }
         RandomizeElectionTimeout();
@@ -457,7 +470,7 @@ internal sealed class Protocol
         (RaftRoleBase previousRole, LogIndex previousCommitIndex) = (Role, CommitIndex);
         Role.OnPersisted();
         return isVoteWritten || previousRole != Role || previousCommitIndex != CommitIndex || Configuration.Witnesses.Length > 0
-            || !Log.IsInMemory(ApplyFlow.LastIndexSentToApply.Next);
+            || !Log.IsInMemory(ApplyFlow.LastIndexSentToApply.Next) || Role.AwaitsWriteForReport;
     }
 
     private static bool IsLegalTransition(Role from, Role to) => (from, to) switch

@@ -8,6 +8,9 @@ internal abstract class RaftRoleBase(Protocol protocol)
 {
     public abstract Role Kind { get; }
 
+    /// <summary>Whether a completed write may let a leader send a <see cref="DurabilityReport"/>, or a follower commit by one.</summary>
+    public virtual bool AwaitsWriteForReport => false;
+
     /// <summary>
     /// Whether vote requests are ignored because a leader is in contact. This keeps removed members from disrupting the group (thesis 4.2.3).
     /// </summary>

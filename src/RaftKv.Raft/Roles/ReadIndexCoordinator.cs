@@ -8,11 +8,19 @@ namespace RaftKv.Raft.Roles;
 /// Confirms leadership for reads (thesis 6.4). If a quorum echoes a heartbeat round, no newer leader existed when the round started. Without this
 /// check, a deposed leader could serve stale reads.
 /// </summary>
-internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator replicator, LeadershipTransfer leadershipTransfer)
+internal sealed class ReadIndexCoordinator(
+    Protocol protocol, LogReplicator replicator, LeadershipTransfer leadershipTransfer, DurabilityReporter reporter)
 {
     private readonly LeaderLease _lease = new(protocol);
-    private readonly LeaderReadQueue _reads = new();
+    private readonly LeaderReadQueue _reads = new((round, commitIndex, reportedIndex) =>
+    {
+        // A follower may have acknowledged a reported entry before the reads began. They wait until this leader knows that it is committed.
+        LogIndex readIndex = LogIndex.Max(commitIndex, reporter.FindCommitIndexMax(round, reportedIndex));
+        return readIndex <= protocol.CommitIndex ? readIndex : null;
+    });
+
     private Action<LeaderReadRequest, LogIndex>? _respond;
+    private bool _isRoundAwaitingCommit;
 
     /// <summary>The latest heartbeat round.</summary>
     public long HeartbeatRound { get; private set; } = 1;
@@ -34,6 +42,8 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator repl
         LeaderReadRequest read = new(request.From, request.Session, request.Sequence);
         if (!IsConfirmedBySender(request))
             return AddRead(read);
+        if (protocol.ReportedIndex > protocol.CommitIndex)
+            return reporter.TryRespondWithReport(read) ? ReadStatus.Waiting : AddRead(read);
         Respond(read, protocol.CommitIndex);
         return ReadStatus.Waiting;
     }
@@ -46,7 +56,7 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator repl
     {
         if (!_reads.CanStartRound(protocol.ReadRoundsInFlightMax) || !protocol.HasCommittedInTerm)
             return;
-        _reads.StartRound(HeartbeatRound + 1, protocol.CommitIndex);
+        _reads.StartRound(HeartbeatRound + 1, protocol.CommitIndex, protocol.ReportedIndex);
         // A learner's response confirms nothing. If a learner is promoted meanwhile, the next periodic round reaches it.
         StartHeartbeatRound(includesLearners: false);
     }
@@ -69,7 +79,14 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator repl
         long confirmedRound = replicator.QuorumConfirmedHeartbeatRound(HeartbeatRound);
         if (protocol.Options.LeaseReads)
             _lease.OnHeartbeatRoundConfirmed(confirmedRound);
-        _reads.CompleteThrough(confirmedRound, _respond ??= Respond);
+        _isRoundAwaitingCommit = !_reads.CompleteThrough(confirmedRound, _respond ??= Respond);
+    }
+
+    /// <summary>Completes the confirmed reads that waited for a reported entry, if that has been committed since.</summary>
+    public void CompleteReadsAwaitingCommit()
+    {
+        if (_isRoundAwaitingCommit)
+            CompleteConfirmedReads();
     }
 
     public void DropPendingReads()

@@ -64,4 +64,7 @@ public sealed class RaftStatus
 
     /// <summary>The broken invariant, or null while the core works.</summary>
     public required string? Fault { get; init; }
+
+    /// <summary>The highest index that this member, as the leader of this term, has allowed a follower to commit.</summary>
+    internal LogIndex Reported { get; init; }
 }

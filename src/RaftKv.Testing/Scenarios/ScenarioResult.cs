@@ -28,6 +28,9 @@ public sealed class ScenarioResult
     /// <inheritdoc cref="World.ReadShortcutCounter"/>
     internal long ReadShortcuts { get; init; }
 
+    /// <summary>How often a leader allowed a follower to commit.</summary>
+    internal long DurabilityReports { get; init; }
+
     /// <inheritdoc cref="World.SimulatedCluster.ActiveCheckers"/>
     internal IReadOnlyCollection<Type> ActiveCheckers { get; init; } = [];
 }

@@ -153,6 +153,7 @@ internal sealed class ScenarioRunner : IDisposable
             Actions = _actionCount,
             Commands = Cluster.InvariantChecker.AppliedCommandCount,
             ReadShortcuts = Cluster.ReadShortcuts.Count,
+            DurabilityReports = Cluster.DurabilityReports.Count,
             ActiveCheckers = Cluster.ActiveCheckers,
         };
     }

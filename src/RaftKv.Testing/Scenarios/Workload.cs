@@ -169,11 +169,12 @@ public abstract class Workload
     /// <summary>The length of a tick on an accurate clock.</summary>
     internal long TickMicros => Runner.Cluster.Options.TickMicros;
 
-    /// <summary>Returns the log formats that a build supports. Every build that has <c>Peers</c> has the newest library format.</summary>
+    /// <summary>Returns the log formats that a build supports. Every build that has <c>Peers</c> can store a group identity.</summary>
     internal LogFormatRange FormatsOfBuild(int build)
     {
         LogFormatRange formats = SimulatedBuildCatalog.SupportedFormatsOf(build, FormatMin, FormatMax);
-        return Runner.UsesPeers ? new LogFormatRange(formats.Min, formats.Max with { Library = SimulatedBuildCatalog.LastBuild }) : formats;
+        int libraryFormat = Math.Max(formats.Max.Library, Raft.Membership.ConfigurationCodec.IdentityFormat);
+        return Runner.UsesPeers ? new LogFormatRange(formats.Min, formats.Max with { Library = libraryFormat }) : formats;
     }
 
     /// <summary>Returns the first build that supports exactly these formats.</summary>

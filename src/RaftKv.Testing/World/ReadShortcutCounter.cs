@@ -33,5 +33,7 @@ internal sealed class ReadShortcutCounter
     {
         if (message is ReadIndexResponse response && _requestsSinceHeartbeatResponse.Remove((response.To, response.Session, response.Sequence)))
             Count++;
+        if (message is DurabilityReport report && _requestsSinceHeartbeatResponse.Remove((report.To, report.Session, report.Sequence)))
+            Count++;
     }
 }

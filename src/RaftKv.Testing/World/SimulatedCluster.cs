@@ -81,6 +81,8 @@ internal sealed class SimulatedCluster
 
     internal ReadShortcutCounter ReadShortcuts { get; } = new();
 
+    internal DurabilityReportChecker DurabilityReports { get; } = new();
+
     /// <summary>Called when a member stops with a fault.</summary>
     internal Action<SimulatedNode, RaftKvException>? OnFaulted { get; set; }
 

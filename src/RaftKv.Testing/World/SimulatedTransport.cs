@@ -35,6 +35,7 @@ internal class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, 
         if (message.Group == default)
             cluster.InvariantChecker.ElectionChecker.OnSend(message);
         cluster.ReadShortcuts.OnSend(message);
+        cluster.DurabilityReports.OnSend(message, cluster.Nodes);
         process.CheckDurableBeforeSend(message);
         NetworkTo(message.To)?.Send(message);
     }

@@ -59,7 +59,7 @@ public sealed class CounterRolloutTests : IDisposable
         await StopAsync(0);
         Start(0, oldBuild, isNew: false);
         Assert.NotEqual(0, await WaitForExitAsync(0));
-        Assert.Contains(_log, static line => line.Contains("Install a build that supports 3.2", StringComparison.Ordinal));
+        Assert.Contains(_log, static line => line.Contains("Install a build that supports 4.2", StringComparison.Ordinal));
     }
 
     public void Dispose()

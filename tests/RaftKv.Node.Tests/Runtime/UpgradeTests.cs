@@ -7,8 +7,8 @@ namespace RaftKv.Node.Tests.Runtime;
 public sealed class UpgradeTests
 {
     // This build's library format, combined with the state machine's first and second format.
-    private static readonly LogFormat First = new(3, 1);
-    private static readonly LogFormat Second = new(3, 2);
+    private static readonly LogFormat First = new(4, 1);
+    private static readonly LogFormat Second = new(4, 2);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -26,7 +26,7 @@ public sealed class UpgradeTests
             await RestartAsync(cluster, id);
         }
         await Until.True(() => cluster.Nodes.All(node => node.Status.ActiveFormat == Second), "the format is active on all members");
-        int Activations() => cluster.Log.LinesOf(12).Count(line => line.Contains("log format 3.2 is active as of entry", StringComparison.Ordinal));
+        int Activations() => cluster.Log.LinesOf(12).Count(line => line.Contains("log format 4.2 is active as of entry", StringComparison.Ordinal));
         await Until.True(() => Activations() >= 3, "all members have logged it");
         Assert.Equal(3, Activations());
         await cluster[2].ProposeAsync(new byte[1], Token);
@@ -35,7 +35,7 @@ public sealed class UpgradeTests
         await cluster.StopAsync(3);
         RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(() => cluster.StartAsync(3));
         Assert.Equal(RaftKvError.FormatNotSpoken, refused.Error);
-        Assert.Contains("writes log format 3.2, but this build of member 3 supports 1.1 to 3.1.", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("writes log format 4.2, but this build of member 3 supports 1.1 to 4.1.", refused.Message, StringComparison.Ordinal);
         cluster.FormatMax = 2;
         await cluster.StartAsync(3);
         await cluster[3].ReadBarrierAsync(Token);
@@ -73,7 +73,7 @@ public sealed class UpgradeTests
         await Until.True(() => cluster[1].Status.ActiveFormat == First, "the library's format is active");
         cluster.FormatMax = 7;
         await RestartAsync(cluster, 1);
-        await Until.True(() => cluster[1].Status.ActiveFormat == new LogFormat(3, 7), "the format is active");
+        await Until.True(() => cluster[1].Status.ActiveFormat == new LogFormat(4, 7), "the format is active");
     }
 
     [Fact]

@@ -7,7 +7,7 @@ namespace RaftKv.Node.Tests.Support;
 /// <summary>Simulated clusters of list state machines, with the current build's formats.</summary>
 internal static class SimulatedList
 {
-    public static readonly LogFormatRange Today = new(LogFormat.First, new LogFormat(3, 1));
+    public static readonly LogFormatRange Today = new(LogFormat.First, new LogFormat(4, 1));
 
     /// <summary>Returns a cluster whose members are all ready and recorded, and have applied some commands.</summary>
     public static SimulatedCluster Settled(ulong seed, int members = 3, int commands = 5)

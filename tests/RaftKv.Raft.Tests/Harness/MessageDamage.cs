@@ -17,7 +17,8 @@ internal static class MessageDamage
         string[] own = [.. Fields(message.GetType()).Where(name => name != nameof(Message.Header))];
         foreach (string field in own.Concat(Fields(typeof(MessageHeader))).Order())
         {
-            foreach ((string name, object value) in Extremes(message.GetType().GetProperty(field)!.GetValue(message)!))
+            // The only optional field is a log index.
+            foreach ((string name, object value) in Extremes(message.GetType().GetProperty(field)!.GetValue(message) ?? LogIndex.Zero))
                 yield return new Damage(field, name, CopyWith(message, field, value));
         }
     }

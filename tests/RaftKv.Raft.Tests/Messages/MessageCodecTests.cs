@@ -57,6 +57,21 @@ public sealed class MessageCodecTests
     }
 
     [Fact]
+    public void A_heartbeat_response_ends_with_the_durable_index_only_if_it_has_one()
+    {
+        MessageHeader header = MessageSamples.All[0].Header;
+        byte[] earlierForm = Write(new HeartbeatResponse { Header = header, Round = 12 });
+        byte[] bytes = Write(new HeartbeatResponse { Header = header, Round = 12, Durable = new LogIndex(44) });
+
+        Assert.Equal([.. earlierForm, 44, 0, 0, 0, 0, 0, 0, 0], bytes);
+        Assert.Equal(OperationStatus.Done, MessageCodec.TryRead(bytes, out Message? read));
+        Assert.Equal(new LogIndex(44), ((HeartbeatResponse)read!).Durable);
+        Assert.Equal(OperationStatus.Done, MessageCodec.TryRead(earlierForm, out read));
+        Assert.Null(((HeartbeatResponse)read!).Durable);
+        Assert.Equal(OperationStatus.InvalidData, MessageCodec.TryRead([.. bytes[..^1], 0x80], out _));
+    }
+
+    [Fact]
     public void Another_version_or_an_unknown_kind_is_refused()
     {
         byte[] bytes = Write(MessageSamples.All[0]);

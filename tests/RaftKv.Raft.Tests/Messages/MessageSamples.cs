@@ -62,6 +62,7 @@ internal static class MessageSamples
             AtLeast = At(8, 30), Configuration = Configuration.Of(1, 2, 3),
         },
         new SnapshotReport { Header = Header, Failed = true, ReceivedBytes = 4096 },
+        new DurabilityReport { Header = Header, Session = -77, Sequence = 6, Index = new LogIndex(44) },
     ];
 
     private static LogPosition At(long term, long index) => new(new Term(term), new LogIndex(index));

@@ -28,6 +28,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
     private readonly Dictionary<NodeId, Role> _roles = [];
     private readonly Dictionary<string, int> _proposed = [];
     private readonly SortedSet<(int, int)> _formats = [];
+    private readonly Dictionary<(NodeId Follower, Term Term), LogIndex> _reports = [];
 
     public LogIndex CommittedMax { get; private set; }
 
@@ -36,6 +37,9 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
 
     /// <summary>The number of formats that the group was raised to.</summary>
     public int FormatCount => _formats.Count;
+
+    /// <summary>How often a follower was the first to commit an entry.</summary>
+    public int FollowerCommitCount { get; private set; }
 
     public int ElectionCount => _leaders.Count;
 
@@ -73,6 +77,10 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         }
         if (message is VoteRequest vote)
             Require(member.Disk.Holds(vote.Last) || disk.Term > message.Term, "a campaign states a durable log");
+        if (message is DurabilityReport report)
+            Require(member.Disk.Holds(new LogPosition(report.Term, report.Index)), "a report leaves after its entries are durable");
+        if (message is ReadIndexResponse response)
+            Require(response.Index <= member.Core.Commit, "a confirmed read's index is committed");
         if (message is TimeoutNow)
             RequireCaughtUp(member.Core.Protocol, message);
         if (message is not (PreVoteRequest or PreVoteResponse))
@@ -109,7 +117,12 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
 
     public void Ticked(TestMember member) => _leadership.Ticked(member.Id);
 
-    public void Received(TestMember member, Message message) => _leadership.Received(member, message);
+    public void Received(TestMember member, Message message)
+    {
+        _leadership.Received(member, message);
+        if (message is DurabilityReport report)
+            _reports[(member.Id, report.Term)] = LogIndex.Max(report.Index, _reports.GetValueOrDefault((member.Id, report.Term)));
+    }
 
     /// <summary>One member's evidence that a peer is gone neither deposes a leader nor breaks its lease.</summary>
     /// <param name="before">The member's status before the evidence.</param>
@@ -137,6 +150,8 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
             _leadership.ReadConfirmed(member, result.RequestId, cause);
         bool covers = result.Outcome == ReadOutcome.Dropped || result.Index >= committedThen;
         Require(covers, "a read index covers what was committed when it was asked");
+        bool isLeadersIndex = cause is ReadIndexResponse response && response.Index == result.Index;
+        Require(isLeadersIndex || result.Index <= member.Core.Commit, "a confirmed read's index is committed");
     }
 
     /// <summary>Checks a member's state after it has processed input.</summary>
@@ -170,10 +185,11 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         Require(!isKnown || core.Protocol.Log.TermAt(core.Commit) is not { } held || held == term, "members commit the same entries");
     }
 
-    /// <summary>Checks that a leader commits an entry first, and does so through an entry of its own term (Raft 5.4.2).</summary>
+    /// <summary>Checks that a leader, or a follower with its report, commits first, and through an entry of their term (Raft 5.4.2).</summary>
     private void Committed(RaftCore core, Role before)
     {
-        Require(core.Role == Role.Leader || before == Role.Leader, "a leader commits first");
+        bool isReported = _reports.GetValueOrDefault((core.Protocol.Self, core.Term)) >= core.Commit;
+        Require(core.Role == Role.Leader || before == Role.Leader || isReported, "a leader commits first");
         for (LogIndex index = CommittedMax.Next; index <= core.Commit; index = index.Next)
         {
             if (core.Protocol.Log.TermAt(index) is { } term)
@@ -181,6 +197,13 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
             _committedIn[index] = core.Term;
         }
         CommittedMax = core.Commit;
+        if (isReported)
+        {
+            FollowerCommitCount++;
+            Require(_committedTerms[core.Commit] == core.Term, "a follower commits reported entries of its own term only");
+            LogPosition position = new(core.Term, core.Commit);
+            Require(IsOnQuorum(position, core.ConfigurationAt(core.Commit)), "a committed entry is durable on a quorum");
+        }
         if (core.Role != Role.Leader)
             return;
         Require(_committedTerms[core.Commit] == core.Term, "a leader counts copies of entries of its own term only");

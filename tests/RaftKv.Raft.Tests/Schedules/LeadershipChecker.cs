@@ -18,6 +18,7 @@ internal sealed class LeadershipChecker(bool leases)
     private readonly Dictionary<(NodeId Leader, Term Term, NodeId Voter), Moment> _echoes = [];
     private readonly Dictionary<(NodeId Node, long Session, long Sequence), long> _queries = [];
     private readonly HashSet<(NodeId Node, long Session, long Sequence)> _queriesThatMayNeedNoRound = [];
+    private readonly Dictionary<NodeId, long> _newestQueriesWithReports = [];
     private readonly Dictionary<(NodeId Node, long Request), long> _reads = [];
     private readonly HashSet<(NodeId Voter, NodeId Candidate, Term Term, bool IsPreVote)> _unbound = [];
     private readonly Dictionary<NodeId, Word> _words = [];
@@ -44,6 +45,9 @@ internal sealed class LeadershipChecker(bool leases)
                 break;
             case VoteRequest request when request.Transfer || !IsBound(member, message):
                 _unbound.Add((member.Id, message.From, message.Term, IsPreVote: false));
+                break;
+            case DurabilityReport report when _queries.TryGetValue((report.To, report.Session, report.Sequence), out long asked):
+                _newestQueriesWithReports[report.To] = Math.Max(asked, _newestQueriesWithReports.GetValueOrDefault(report.To));
                 break;
             case ReadIndexRequest query when member.Core.Protocol.Configuration.IncarnationOf(query.From) != 0:
                 _queriesThatMayNeedNoRound.Add((query.From, query.Session, query.Sequence));
@@ -102,8 +106,10 @@ internal sealed class LeadershipChecker(bool leases)
     public void ReadConfirmed(TestMember member, long request, Message? cause)
     {
         long requested = _reads[(member.Id, request)];
-        if (cause is ReadIndexResponse response)
-            Require(_queries[(response.To, response.Session, response.Sequence)] >= requested, "a read is served by a question asked since");
+        // A report serves its reads once its index is committed, which a later message can bring about.
+        bool isServed = _newestQueriesWithReports.GetValueOrDefault(member.Id, -1) >= requested
+            || (cause is ReadIndexResponse response && _queries[(response.To, response.Session, response.Sequence)] >= requested);
+        Require(isServed || cause is not (ReadIndexResponse or DurabilityReport), "a read is served by a question asked since");
         RaftCore core = member.Core;
         if (core.Role != Role.Leader)
             return;

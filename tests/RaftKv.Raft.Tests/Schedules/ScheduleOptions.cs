@@ -59,6 +59,9 @@ internal sealed class ScheduleOptions
     /// <summary>Whether restarted members support newer formats than before.</summary>
     public required bool Upgrades { get; init; }
 
+    /// <summary>Whether followers may commit their own writes, if the group has three voters.</summary>
+    public required bool Reports { get; init; }
+
     /// <summary>Returns the trace command that creates a group with these options.</summary>
     public string ToCommand(ulong seed)
     {
@@ -80,7 +83,10 @@ internal sealed class ScheduleOptions
             words.Add("checkquorum=off");
         if (LeaseReads)
             words.Add("leases=on drift=0");
-        if (Wipes)
+        bool reports = Reports && Members == 3 && !Upgrades;
+        if (reports)
+            words.Add("library=4 reports=on");
+        if (Wipes || reports)
             words.Add("incarnations=on");
         if (Witness && Members > 1)
             words.Add("witness=2");
@@ -100,6 +106,7 @@ internal sealed class ScheduleOptions
             Audits = random.Fork("audit").Chance(0.25),
             HandsBack = random.Fork("hand back").Chance(0.75),
             Upgrades = random.Fork("upgrades").Chance(0.1),
+            Reports = random.Fork("reports").Chance(0.5),
             Damage = random.Chance(0.3),
             Members = random.Chance(0.1) ? 1 : 3 + 2 * random.Next(3),
             Steps = 300 + random.Next(900),

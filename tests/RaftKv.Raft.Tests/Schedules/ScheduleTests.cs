@@ -21,6 +21,7 @@ public sealed class ScheduleTests
         long snapshots = 0;
         long wipes = 0;
         long formats = 0;
+        long followerCommits = 0;
         Rounds.ForSeeds(2000, nameof(Random_schedules_keep_every_invariant_and_make_progress_once_healed), seed =>
         {
             Schedule schedule = ShrunkTrace.Run(seed);
@@ -30,13 +31,15 @@ public sealed class ScheduleTests
             snapshots += schedule.SnapshotCount;
             wipes += schedule.WipeCount;
             formats += schedule.Claims.FormatCount;
+            followerCommits += schedule.Claims.FollowerCommitCount;
         });
         if (Rounds.IsReplay)
             return;
         // A run in which nothing happens proves nothing.
         string seen = $"{elections} elections, {commits} commits, {configurations} configurations, {snapshots} snapshots, {wipes} wipes, "
-            + $"{formats} formats";
+            + $"{formats} formats, {followerCommits} commits by followers";
         Assert.True(
-            elections > 2000 && commits > 20_000 && configurations > 500 && snapshots > 50 && wipes > 0 && formats > 20, seen);
+            elections > 2000 && commits > 20_000 && configurations > 500 && snapshots > 50 && wipes > 0 && formats > 20
+                && followerCommits > 50, seen);
     }
 }

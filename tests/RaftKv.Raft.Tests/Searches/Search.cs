@@ -73,7 +73,7 @@ internal sealed class Search
         foreach ((int @event, Input[] commands) in _choices)
         {
             int times = _plan.Events[@event].Times;
-            if (state.CountOf(@event) == times || IsForwarded(state, commands[0]))
+            if (state.CountOf(@event) == times || IsForwardedWithoutId(state, commands[0]))
                 continue;
             GroupState start = commands[0].IsRead ? state.BeforeRead() : state;
             GroupState next = commands.Aggregate(start, _transitions.Step);
@@ -99,9 +99,10 @@ internal sealed class Search
         }
     }
 
-    // A forwarded proposal has a request ID that depends on the other members' requests, so only leaders propose.
-    private static bool IsForwarded(GroupState state, Input input) =>
-        !state.Members[input.Member].Facts.IsLeader && input.Command!.StartsWith("propose ", StringComparison.Ordinal);
+    // Unless the command states it, a forwarded proposal's request ID would depend on the other members' requests.
+    private static bool IsForwardedWithoutId(GroupState state, Input input) =>
+        !state.Members[input.Member].Facts.IsLeader && input.Command!.StartsWith("propose ", StringComparison.Ordinal)
+        && !input.Command.Contains(" id=", StringComparison.Ordinal);
 
     private static Input InputOf(string command) => new(new TraceArguments(command).Node(0)) { Command = command };
 }

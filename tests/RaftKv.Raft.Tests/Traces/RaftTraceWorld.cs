@@ -157,9 +157,10 @@ internal sealed class RaftTraceWorld(TraceOutput output)
         Work();
     }
 
-    public ProposeResult Propose(TestMember member, IEnumerable<string> words)
+    /// <summary>Proposes commands. Their request IDs follow the last one of any member, unless the first ID is given.</summary>
+    public ProposeResult Propose(TestMember member, IEnumerable<string> words, long firstId = 0)
     {
-        Proposal[] batch = [.. words.Select(word => new Proposal(++_lastRequest, Encoding.UTF8.GetBytes(word)))];
+        Proposal[] batch = [.. words.Select((word, i) => new Proposal(firstId == 0 ? ++_lastRequest : firstId + i, Encoding.UTF8.GetBytes(word)))];
         Claims.Proposed(batch);
         return member.Core.Propose(batch);
     }

@@ -48,6 +48,7 @@ internal sealed class TraceSettings(TraceArguments arguments)
         PreVote = arguments.Is("prevote", true),
         CheckQuorum = arguments.Is("checkquorum", true),
         LeaseReads = LeaseReads,
+        CommitsOnFollowers = arguments.Is("reports", false),
         LeaseDriftTicks = arguments.Number("drift", 2),
         QuiesceTicks = arguments.Number("quiesce", 0),
         ElectionDelayTicks = arguments.Named("delayed") == id.ToString() ? 20 : 0,

@@ -34,7 +34,7 @@ internal sealed class NarrowLinkStory
     private NarrowLinkStory(SplittableRandom random, bool hasEarlierLeader)
     {
         _random = random;
-        LogFormat newest = new(3, MachineFormat.Newest);
+        LogFormat newest = new(4, MachineFormat.Newest);
         _cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = random.NextUInt64(),

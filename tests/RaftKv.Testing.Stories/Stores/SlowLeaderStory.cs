@@ -25,7 +25,7 @@ internal sealed class SlowLeaderStory
     private const int SmallValueBytes = 16 * 1024;
 
     private static readonly MvccOptions Files = new() { CacheBytes = 16 << 20 };
-    private static readonly LogFormat NewestFormat = new(3, MachineFormat.Newest);
+    private static readonly LogFormat NewestFormat = new(4, MachineFormat.Newest);
 
     private readonly SplittableRandom _random;
     private readonly SimulatedCluster _cluster;

@@ -19,7 +19,7 @@ internal sealed class StoreCluster
     /// <param name="hasShortLogs">Whether members release their logs early, so that a new or returning member needs a snapshot.</param>
     public StoreCluster(SplittableRandom random, int members, bool hasShortLogs)
     {
-        LogFormat newest = new(3, MachineFormat.Newest);
+        LogFormat newest = new(4, MachineFormat.Newest);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = random.NextUInt64(),

@@ -28,7 +28,7 @@ internal sealed class AdmissionWorld
     public AdmissionWorld(int members = 1, bool hasAdmission = true, bool usesFollower = false, ulong seed = 1)
     {
         _hasAdmission = hasAdmission;
-        LogFormat newest = new(3, MachineFormat.Newest);
+        LogFormat newest = new(4, MachineFormat.Newest);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = seed,

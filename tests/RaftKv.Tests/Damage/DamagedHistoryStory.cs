@@ -20,7 +20,7 @@ internal sealed class DamagedHistoryStory : IDisposable
     /// <param name="quotaBytes">The store's quota, or 0 for none.</param>
     public DamagedHistoryStory(ulong seed, MemberKind? other = null, long quotaBytes = 0)
     {
-        LogFormat newest = new(3, MachineFormat.Newest);
+        LogFormat newest = new(4, MachineFormat.Newest);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = seed,

@@ -17,7 +17,7 @@ internal sealed class ExpensiveHistoryStory
     /// <summary>By default, a pass has two slices: the keys with their history, and the blobs. The first pass has not begun yet.</summary>
     public ExpensiveHistoryStory(ulong seed, int members = 2, int keys = 200, int versions = 15, int valueBytes = 8)
     {
-        LogFormat newest = new(3, MachineFormat.Newest);
+        LogFormat newest = new(4, MachineFormat.Newest);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = seed,

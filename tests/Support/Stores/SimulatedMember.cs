@@ -27,7 +27,7 @@ internal sealed class SimulatedMember
 
     private SimulatedMember(int members, TimeProvider? leaseTime, BackupOptions? backup, long revisionsMax = 0)
     {
-        LogFormat newest = new(3, MachineFormat.Newest);
+        LogFormat newest = new(4, MachineFormat.Newest);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = 1,

@@ -13,7 +13,7 @@ internal sealed class ZonedCluster
 
     private const int Repeats = 9;
 
-    private static readonly LogFormat Format = new(3, 9);
+    private static readonly LogFormat Format = new(4, 9);
 
     public ZonedCluster()
     {

@@ -26,8 +26,11 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     // The term in which this member was the leader at its last tick, or zero if it was not the leader.
     private Term _termLedAtLastTick;
 
-    // The commit index when another member last finished draining. The last backup must include it.
+    // What any member may have committed when another member last finished draining. The last backup must include it.
     private LogIndex _commitIndexAtLastPeerDrain;
+
+    // What this leader had reported to followers when its own application finished draining, and until when it waits to apply that.
+    private (LogIndex Index, long DeadlineTick)? _reportedAtDrain;
 
     // Whether this member was the leader when it began to close, with no other member still draining. Its last backup is then the cluster's last.
     private bool _isFinalLeader;
@@ -115,7 +118,7 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     public void OnAnnouncement(NodeId from, ShutdownAnnouncement announcement)
     {
         if (announcement.Phase > ShutdownPhase.Draining && _phaseTracker.PhaseOf(from) != announcement.Phase)
-            _commitIndexAtLastPeerDrain = context.Core.Commit;
+            _commitIndexAtLastPeerDrain = LogIndex.Max(context.Core.Commit, context.Core.Reported);
         _phaseTracker.OnAnnouncement(from, announcement, responsePhase: _lifecycle.IsStopRequested ? ShutdownPhase.Closed : ShutdownPhase.Running);
     }
 
@@ -135,6 +138,8 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
                 ? [.. _phaseTracker.Peers.Except(health.Absent)]
                 : [.. _phaseTracker.PeersInPhase(ShutdownPhase.Running)];
         }
+        if (_lifecycle.IsApplicationDrained && !MayBackUpAndStop && AwaitsReportedEntries())
+            return;
         if (!_lifecycle.IsApplicationDrained || !_lifecycle.IsDraining)
         {
             MayBackUpAndStop |= _lifecycle.IsApplicationDrained;
@@ -160,6 +165,13 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
         ];
         if (voters.Contains(_options.Self) && runningVoters.Length > 0 && 2 * runningVoters.Length <= voters.Length)
             context.Observer.StopEndsQuorum(MemberListFormatter.Format(voters.Except(runningVoters)));
+    }
+
+    // A follower may have acknowledged a reported entry, and the last backup has no read barrier that would wait for it.
+    private bool AwaitsReportedEntries()
+    {
+        _reportedAtDrain ??= (context.Core.Reported, NowTick + Math.Min(_options.ElectionTicks, _options.StopTicks / 4));
+        return IsLeader && context.State.AppliedIndex < _reportedAtDrain.Value.Index && NowTick < _reportedAtDrain.Value.DeadlineTick;
     }
 
     private ShutdownPhase PhaseAfterDrain() => !MayBackUpAndStop ? ShutdownPhase.Drained

@@ -23,7 +23,7 @@ internal sealed class OriginGuard(DriverContext context, ISplitBrainRecords reco
     public bool Allows(Message message)
     {
         if (_acceptedLeader == (message.From, message.Term) || message.Term < context.Core.Term
-            || message is not (AppendRequest or Heartbeat or SnapshotOffer or ReadIndexResponse or ProposeResponse))
+            || message is not (AppendRequest or Heartbeat or SnapshotOffer or ReadIndexResponse or DurabilityReport or ProposeResponse))
             return true;
         GroupOrigin? leaderOrigin = FindLeaderOrigin(message);
         if (leaderOrigin is not null && (leaderOrigin == records.Origin || (!IsEmpty && records.Origin.Matches(leaderOrigin))))

@@ -56,7 +56,7 @@ internal sealed class CommitMessageCoalescer : IDisposable
                     ? Math.Min(_quickFollowUpCount + 1, QuickFollowUpsBeforeDelaying)
                     : 0;
             }
-            if (message is ProposeResponse or ReadIndexResponse)
+            if (message is ProposeResponse or ReadIndexResponse or DurabilityReport)
                 _peerLastForwardedAt = now;
             _commitOnlyMessageQueuedAt = message is Heartbeat { Round: 0, Quiesce: false } ? now : null;
             // Never delay two in a row, because the second would postpone the timer of the first.

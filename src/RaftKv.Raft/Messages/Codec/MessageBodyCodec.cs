@@ -16,9 +16,9 @@ internal static class MessageBodyCodec
         AppendResponse => sizeof(long),
         AppendRejection => sizeof(long) + PositionBytes,
         Heartbeat => sizeof(long) + sizeof(long) + sizeof(byte),
-        HeartbeatResponse => sizeof(long),
+        HeartbeatResponse response => sizeof(long) + (response.Durable is null ? 0 : sizeof(long)),
         ReadIndexRequest => sizeof(long) + sizeof(long),
-        ReadIndexResponse => sizeof(long) + sizeof(long) + sizeof(long),
+        ReadIndexResponse or DurabilityReport => sizeof(long) + sizeof(long) + sizeof(long),
         TransferRequest => sizeof(long),
         TimeoutNow => 0,
         SnapshotOffer offer => SnapshotBodyCodec.Measure(offer),
@@ -59,12 +59,19 @@ internal static class MessageBodyCodec
                 break;
             case HeartbeatResponse typedMessage:
                 writer.WriteInt64(typedMessage.Round);
+                if (typedMessage.Durable is { } durableIndex)
+                    writer.WriteInt64(durableIndex.Value);
                 break;
             case ReadIndexRequest typedMessage:
                 writer.WriteInt64(typedMessage.Session);
                 writer.WriteInt64(typedMessage.Sequence);
                 break;
             case ReadIndexResponse typedMessage:
+                writer.WriteInt64(typedMessage.Session);
+                writer.WriteInt64(typedMessage.Sequence);
+                writer.WriteInt64(typedMessage.Index.Value);
+                break;
+            case DurabilityReport typedMessage:
                 writer.WriteInt64(typedMessage.Session);
                 writer.WriteInt64(typedMessage.Sequence);
                 writer.WriteInt64(typedMessage.Index.Value);
@@ -115,7 +122,12 @@ internal static class MessageBodyCodec
             Round = reader.ReadInt64(),
             Quiesce = reader.ReadBool(),
         },
-        MessageKind.HeartbeatResponse => new HeartbeatResponse { Header = header, Round = reader.ReadInt64() },
+        MessageKind.HeartbeatResponse => new HeartbeatResponse
+        {
+            Header = header,
+            Round = reader.ReadInt64(),
+            Durable = reader.IsAtEnd ? null : new LogIndex(reader.ReadInt64()),
+        },
         MessageKind.ReadIndexRequest => new ReadIndexRequest
         {
             Header = header,
@@ -123,6 +135,13 @@ internal static class MessageBodyCodec
             Sequence = reader.ReadInt64(),
         },
         MessageKind.ReadIndexResponse => new ReadIndexResponse
+        {
+            Header = header,
+            Session = reader.ReadInt64(),
+            Sequence = reader.ReadInt64(),
+            Index = new LogIndex(reader.ReadInt64()),
+        },
+        MessageKind.DurabilityReport => new DurabilityReport
         {
             Header = header,
             Session = reader.ReadInt64(),

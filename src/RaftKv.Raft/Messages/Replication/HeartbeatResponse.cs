@@ -6,6 +6,7 @@ namespace RaftKv.Raft.Messages;
 internal sealed class HeartbeatResponse : Message
 {
     private long _round;
+    private LogIndex? _durableIndex;
 
     /// <summary>Creates a message to be filled by an object initializer.</summary>
     public HeartbeatResponse()
@@ -22,5 +23,8 @@ internal sealed class HeartbeatResponse : Message
     /// <summary>The heartbeat's round, or 0 if the message confirms no round.</summary>
     public required long Round { get => _round; init => _round = value; }
 
-    internal void SetBody(long round) => _round = round;
+    /// <summary>An index beyond which the sender has not flushed its log, or null if it does not say.</summary>
+    public LogIndex? Durable { get => _durableIndex; init => _durableIndex = value; }
+
+    internal void SetBody(long round, LogIndex? durableIndex) => (_round, _durableIndex) = (round, durableIndex);
 }

@@ -1,3 +1,4 @@
+using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 
 namespace RaftKv.Testing.Scenarios;
@@ -24,7 +25,8 @@ internal static class SimulatedBuildCatalog
         }
         build = Math.Clamp(build, FirstBuild, LastBuild);
         int machineFormat = build == LastBuild ? machineFormatMax : Math.Min(machineFormatMin + build - FirstBuild, machineFormatMax);
-        return new LogFormatRange(new LogFormat(FirstBuild, machineFormatMin), new LogFormat(build, machineFormat));
+        int libraryFormat = build == LastBuild ? LibraryFormatVersions.Max : build;
+        return new LogFormatRange(new LogFormat(FirstBuild, machineFormatMin), new LogFormat(libraryFormat, machineFormat));
     }
 
     /// <summary>Whether members with a library format compare their states.</summary>

@@ -237,7 +237,9 @@ internal sealed class BackupScheduler : IDisposable
         TrackLeader(status);
         // Without a quorum, a file can be saved but not recorded in the backup state. A restore still finds it.
         long savedRevision = Math.Max(Math.Max(1, _lastKnownState.LastSuccessRevision), _writer?.NewestRestorableRevision ?? 0);
-        if (_wasLastLeader && _olderCopyGuard.Refusal is null && _machine.RevisionSignal.Revision is var revision && revision > savedRevision)
+        // A follower may have acknowledged reported entries that this member could not commit any more. Most entries make one revision.
+        long revision = _machine.RevisionSignal.Revision + status.UncommittedReportedCount;
+        if (_wasLastLeader && _olderCopyGuard.Refusal is null && revision > savedRevision)
             BackupLog.LastUnsaved(_settings.Logger, status.NodeId, savedRevision + 1, revision);
     }
 

@@ -95,7 +95,7 @@ internal sealed class BackupWriter
     {
         DateTimeOffset startedAt = _settings.WallClockNow;
         // The last round skips the read barrier, because the other members may be stopping too. That is safe once this leader has committed in its
-        // term: it then has every write that it acknowledged.
+        // term: it then has every write that it acknowledged. Its node has also waited for the writes that followers commit by themselves.
         if (!isFinalRound || _stateRecordedAt is null)
             await _jobRunner.Wait(_node.ReadBarrierAsync());
         try
