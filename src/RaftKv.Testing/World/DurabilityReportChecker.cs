@@ -10,12 +10,16 @@ internal sealed class DurabilityReportChecker
 {
     public long Count { get; private set; }
 
-    public void OnSend(Message message, IEnumerable<SimulatedNode> nodes)
+    public void OnSend(Message message, SimulatedCluster cluster)
     {
-        Count += message is DurabilityReport ? 1 : 0;
         if (message is not (DurabilityReport or HeartbeatResponse { Durable: not null }))
             return;
-        if (nodes.FirstOrDefault(node => node.Id == message.To)?.FormatsIfUp is { Max.Library: < DurabilityReport.FirstFormat } formats)
-            throw new SimulationException($"Member {message.From} sent a {message.Kind} that {message.To} cannot read with formats {formats}.");
+        Count += message is DurabilityReport ? 1 : 0;
+        cluster.ActiveCheckers.Add(typeof(DurabilityReportChecker));
+        // A member that is downgraded too late refuses to run. With an empty disk, it runs until it learns the format.
+        if (cluster.Nodes.FirstOrDefault(node => node.Id == message.To) is { IsWorking: true, Core: { } core } receiver
+            && receiver.ProcessSupportedFormats.Max.Library < DurabilityReport.FirstFormat
+            && core.Status.Configuration.IncarnationOf(receiver.Id) == core.Protocol.Options.Incarnation)
+            throw new SimulationException($"Member {message.From} sent a {message.Kind} that the build of member {message.To} cannot read.");
     }
 }

@@ -35,7 +35,7 @@ internal class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, 
         if (message.Group == default)
             cluster.InvariantChecker.ElectionChecker.OnSend(message);
         cluster.ReadShortcuts.OnSend(message);
-        cluster.DurabilityReports.OnSend(message, cluster.Nodes);
+        cluster.DurabilityReports.OnSend(message, cluster);
         process.CheckDurableBeforeSend(message);
         NetworkTo(message.To)?.Send(message);
     }
