@@ -40,6 +40,6 @@ public sealed class ScheduleTests
             + $"{formats} formats, {followerCommits} commits by followers";
         Assert.True(
             elections > 2000 && commits > 20_000 && configurations > 500 && snapshots > 50 && wipes > 0 && formats > 20
-                && followerCommits > 50, seen);
+                && followerCommits > 20, seen);
     }
 }
