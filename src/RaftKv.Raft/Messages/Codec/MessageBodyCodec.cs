@@ -67,14 +67,10 @@ internal static class MessageBodyCodec
                 writer.WriteInt64(typedMessage.Sequence);
                 break;
             case ReadIndexResponse typedMessage:
-                writer.WriteInt64(typedMessage.Session);
-                writer.WriteInt64(typedMessage.Sequence);
-                writer.WriteInt64(typedMessage.Index.Value);
+                WriteReadIndex(typedMessage.Session, typedMessage.Sequence, typedMessage.Index, ref writer);
                 break;
             case DurabilityReport typedMessage:
-                writer.WriteInt64(typedMessage.Session);
-                writer.WriteInt64(typedMessage.Sequence);
-                writer.WriteInt64(typedMessage.Index.Value);
+                WriteReadIndex(typedMessage.Session, typedMessage.Sequence, typedMessage.Index, ref writer);
                 break;
             case TransferRequest typedMessage:
                 writer.WriteInt64(typedMessage.Target.Value);
@@ -157,4 +153,11 @@ internal static class MessageBodyCodec
         MessageKind.ProposeResponse => ProposeBodyCodec.ReadResponse(header, ref reader),
         _ => null,
     };
+
+    private static void WriteReadIndex(long session, long sequence, LogIndex index, ref RaftWireWriter writer)
+    {
+        writer.WriteInt64(session);
+        writer.WriteInt64(sequence);
+        writer.WriteInt64(index.Value);
+    }
 }
