@@ -16,9 +16,9 @@ internal static class MessageBodyCodec
         AppendResponse => sizeof(long),
         AppendRejection => sizeof(long) + PositionBytes,
         Heartbeat => sizeof(long) + sizeof(long) + sizeof(byte),
-        HeartbeatResponse => sizeof(long),
+        HeartbeatResponse response => sizeof(long) + (response.Durable is null ? 0 : sizeof(long)),
         ReadIndexRequest => sizeof(long) + sizeof(long),
-        ReadIndexResponse => sizeof(long) + sizeof(long) + sizeof(long),
+        ReadIndexResponse or DurabilityReport => sizeof(long) + sizeof(long) + sizeof(long),
         TransferRequest => sizeof(long),
         TimeoutNow => 0,
         SnapshotOffer offer => SnapshotBodyCodec.Measure(offer),
@@ -59,15 +59,18 @@ internal static class MessageBodyCodec
                 break;
             case HeartbeatResponse typedMessage:
                 writer.WriteInt64(typedMessage.Round);
+                if (typedMessage.Durable is { } durableIndex)
+                    writer.WriteInt64(durableIndex.Value);
                 break;
             case ReadIndexRequest typedMessage:
                 writer.WriteInt64(typedMessage.Session);
                 writer.WriteInt64(typedMessage.Sequence);
                 break;
             case ReadIndexResponse typedMessage:
-                writer.WriteInt64(typedMessage.Session);
-                writer.WriteInt64(typedMessage.Sequence);
-                writer.WriteInt64(typedMessage.Index.Value);
+                WriteReadIndex(typedMessage.Session, typedMessage.Sequence, typedMessage.Index, ref writer);
+                break;
+            case DurabilityReport typedMessage:
+                WriteReadIndex(typedMessage.Session, typedMessage.Sequence, typedMessage.Index, ref writer);
                 break;
             case TransferRequest typedMessage:
                 writer.WriteInt64(typedMessage.Target.Value);
@@ -115,7 +118,12 @@ internal static class MessageBodyCodec
             Round = reader.ReadInt64(),
             Quiesce = reader.ReadBool(),
         },
-        MessageKind.HeartbeatResponse => new HeartbeatResponse { Header = header, Round = reader.ReadInt64() },
+        MessageKind.HeartbeatResponse => new HeartbeatResponse
+        {
+            Header = header,
+            Round = reader.ReadInt64(),
+            Durable = reader.IsAtEnd ? null : new LogIndex(reader.ReadInt64()),
+        },
         MessageKind.ReadIndexRequest => new ReadIndexRequest
         {
             Header = header,
@@ -123,6 +131,13 @@ internal static class MessageBodyCodec
             Sequence = reader.ReadInt64(),
         },
         MessageKind.ReadIndexResponse => new ReadIndexResponse
+        {
+            Header = header,
+            Session = reader.ReadInt64(),
+            Sequence = reader.ReadInt64(),
+            Index = new LogIndex(reader.ReadInt64()),
+        },
+        MessageKind.DurabilityReport => new DurabilityReport
         {
             Header = header,
             Session = reader.ReadInt64(),
@@ -138,4 +153,11 @@ internal static class MessageBodyCodec
         MessageKind.ProposeResponse => ProposeBodyCodec.ReadResponse(header, ref reader),
         _ => null,
     };
+
+    private static void WriteReadIndex(long session, long sequence, LogIndex index, ref RaftWireWriter writer)
+    {
+        writer.WriteInt64(session);
+        writer.WriteInt64(sequence);
+        writer.WriteInt64(index.Value);
+    }
 }
