@@ -141,6 +141,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Whether puts need the reserve of a full store or disk.</summary>
     internal bool IsShortOfSpace => _proposer.RefusesPuts || ((IRaftNode)_node).IsShortOfSpace;
 
+    /// <inheritdoc cref="RaftNodeStatus.IsReady"/>
+    internal bool IsReady => _node.Status.IsReady;
+
     internal bool IsClosed => _machine.RevisionSignal.CloseReason is not null || ((IRaftNode)_node).HasStopped;
 
     /// <summary>Whether the store holds only a part of a backup, and therefore refuses requests.</summary>

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Logging;
+using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
 using RaftKv.Leases;
 using RaftKv.Transactions;
@@ -16,6 +17,8 @@ namespace RaftKv.Hosting.Caching;
 /// </summary>
 internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix, TimeProvider time) : IDistributedCache
 {
+    private static readonly ReadOptions LocalReadOptions = new() { Serializable = true };
+
     private readonly SharedLeasePool _leasePool = new(store.Leases, time) { TtlRoundingStepDivisor = 16 };
     private readonly SlidingLeases _slidingLeases = new(store, time);
     private readonly byte[] _prefixBytes = Encoding.UTF8.GetBytes(prefix);
@@ -147,8 +150,10 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
                 ? 0
                 : await _leasePool.AssignLeaseAsync(ExpiringPut.Of(Encoding.UTF8.GetBytes(storeKey), roundedTtl), needsNewLease, token).InPlace();
         }
-        // Reuse the entry's lease if possible, because session state is rewritten frequently.
-        if (!needsNewLease && await store.GetAsync(storeKey, cancellationToken: token).InPlace() is { } existingPair
+        // Reuse the entry's lease if possible, because session state is rewritten frequently. A stale read will do: no other key has that
+        // lease, and the put fails if the lease is gone.
+        ReadOptions? readOptions = StoreEnvironment.HasRecentCopy(store) ? LocalReadOptions : null;
+        if (!needsNewLease && await store.GetAsync(storeKey, readOptions, token).InPlace() is { } existingPair
             && CacheEntry.Decode(existingPair.Value) is { } oldEntry && oldEntry.SlidingSeconds == entry.SlidingSeconds
             && (_slidingLeases.Lasts(existingPair.Lease, entry.SlidingExpiration)
                 || await _slidingLeases.RenewAsync(existingPair.Lease, token).InPlace() >= entry.SlidingExpiration))

@@ -40,6 +40,11 @@ public sealed class RoundTripTests
         ["Win an election and resign"] = static async on => await on.Store.Elections.LeadAsync("k", Value).FirstAsync(),
         ["Arrive last at a barrier"] = static async on => await on.Store.Barriers.SignalAndWaitAsync("k", 1),
         ["Enqueue an item"] = static async on => await on.Store.Queues.EnqueueAsync("k", Value),
+        ["Enqueue 100 items in one transaction"] = static async on => await on.Store.TransactAsync(async transaction =>
+        {
+            for (int i = 0; i < 100; i++)
+                await on.Store.Queues.EnqueueAsync(transaction, "k", Value);
+        }),
         ["Enqueue, take and complete an item"] = static async on =>
         {
             await on.Store.Queues.EnqueueAsync("k", Value);
@@ -101,6 +106,27 @@ public sealed class RoundTripTests
 
         _zones.Cluster.Run(1_100_000);
         Assert.Equal(1, CountTripsOfSecondCall(read), tolerance: 0.05);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_lagging_follower_writes_a_sliding_entry_whose_lease_it_still_sees(bool isRevoked)
+    {
+        Func<Task> write = Prepare("Write a sliding cache entry", _zones.Follower);
+        _zones.Wait(write());
+        _zones.Wait(write());
+        long lease = _zones.Wait(_zones.Leader.GetAsync("cache/k"))!.Lease;
+        _zones.Cluster.Network.Clog(_zones.Leader.Status.NodeId, _zones.Follower.Status.NodeId);
+        _zones.Wait(isRevoked ? _zones.Leader.Leases.RevokeAsync(lease).AsTask() : _zones.Leader.DeleteAsync("cache/k").AsTask());
+
+        Task call = write();
+        _zones.Cluster.Network.Heal();
+        _zones.Wait(call);
+
+        long newLease = _zones.Wait(_zones.Leader.GetAsync("cache/k"))!.Lease;
+        Assert.Equal(isRevoked, newLease != lease);
+        Assert.InRange(_zones.Wait(_zones.Leader.Leases.GetAsync(newLease))!.Remaining, Hour, 1.02 * Hour);
     }
 
     private double CountTripsOfSecondCall(Func<Task> call)

@@ -37,6 +37,7 @@ public sealed class OptimisticTransaction
     // The reads that have met no unknown member, so that a put with the same contract need not look for any.
     private HashSet<(KeyValue Pair, JsonTypeInfo Type)>? _fullyKnownReads;
     private Task<long>? _snapshotRevisionTask;
+    private EnqueueSequence? _itemSequence;
     private long? _commitRevision;
     private bool _hasFunctionReturned;
 
@@ -54,6 +55,12 @@ public sealed class OptimisticTransaction
     /// <summary>The revision of the commit, or of the snapshot if there are no writes. Null if the commit's response was lost.</summary>
     internal long? Revision => !IsReadOnly ? _commitRevision : _snapshotRevisionTask is not { } snapshot ? 0
         : snapshot.IsCompletedSuccessfully ? snapshot.Result : 0;
+
+    /// <summary>The revision of the snapshot, or null if no read has returned yet.</summary>
+    internal long? SnapshotRevision => _snapshotRevisionTask is not { } snapshot ? null : snapshot.IsCompletedSuccessfully ? snapshot.Result : null;
+
+    /// <summary>The source of the IDs of this attempt's queue items, or null before the first one.</summary>
+    internal EnqueueSequence? ItemSequence => Volatile.Read(ref _itemSequence);
 
     internal string[] AccessedKeysAndRanges => [.. _reads.Keys.Union(_writes.Keys).Union(_rangeReads.RangeDescriptions)];
 
@@ -383,6 +390,10 @@ public sealed class OptimisticTransaction
             (_preparedPuts ??= [])[key] = operation;
         }
     }
+
+    /// <summary>Sets <see cref="ItemSequence"/> unless it is set, and returns it. With one sequence, the items' keys sort in call order.</summary>
+    internal EnqueueSequence KeepFirstItemSequence(EnqueueSequence sequence) =>
+        Interlocked.CompareExchange(ref _itemSequence, sequence, null) ?? sequence;
 
     /// <summary>Returns the queue items that were added so far.</summary>
     internal PreparedEnqueue[] GetEnqueuedItems()

@@ -41,7 +41,7 @@ internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeyLayout.K
                 ReleaseLease(mayHaveKey: true);
                 _lease = await context.PresenceLeases.AcquireAsync(folder, timeToLive, isRetry).InPlace();
                 _lostRegistration = _lease.Lease!.InternalLostToken.Register(wakeDispatcher);
-                Id = context.IdGenerator.NextId(seenRevision, dueAt: null);
+                Id = context.IdGenerator.NextId(context.IdGenerator.SequenceOf(seenRevision), dueAt: null);
             }
             try
             {

@@ -9,6 +9,7 @@ namespace RaftKv.Coordination;
 internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayout)
 {
     private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
+    private static readonly RangeOptions LocalCountOptions = new() { CountOnly = true, Serializable = true };
 
     // A claim for a date outlasts the date, so that the item is still listed as delayed if the producer's clock is slightly ahead.
     private static readonly TimeSpan ClockSkewMargin = TimeSpan.FromSeconds(5);
@@ -34,7 +35,8 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
             ticket?.ShareWithLaterSteps();
             StoreCallDeadline deadline = queues?.Timeout.DeadlineOf(ticket!) ?? default;
             (string id, Operation[] writes) = await deadline.WithDeadline(
-                BuildWritesAsync(value, dueTime, group, span, isCommittedLater: false, cancellationToken), WriteOutcome.NotApplied).InPlace();
+                BuildWritesAsync(value, dueTime, group, span, transaction: null, isCommittedLater: false, cancellationToken),
+                WriteOutcome.NotApplied).InPlace();
             // The trace context is added here, so that it also passes through a decorator that rewrites keys.
             if (span is not null)
                 await CommitExtensions.NullIfResponseLostAsync(
@@ -58,7 +60,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         ArgumentNullException.ThrowIfNull(transaction);
         using GuardedActivity? span = QueueTracing.StartCreateSpan(keyLayout.QueueName);
         (string id, Operation[] writes) =
-            await BuildWritesAsync(value.ToArray(), dueTime, group, span, isCommittedLater: true, cancellationToken).InPlace();
+            await BuildWritesAsync(value.ToArray(), dueTime, group, span, transaction, isCommittedLater: true, cancellationToken).InPlace();
         // The transaction writes in key order, so this key keeps the items in the order of the calls.
         transaction.BufferPrepared(keyLayout.Items.KeyText(id), writes[0]);
         foreach (PutOperation put in writes.Skip(1).Cast<PutOperation>())
@@ -70,22 +72,27 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         ReadOnlyMemory<byte> value, QueueDueTime? dueTime, string? group, CancellationToken cancellationToken)
     {
         using GuardedActivity? span = QueueTracing.StartCreateSpan(keyLayout.QueueName);
-        (string id, Operation[] writes) = await BuildWritesAsync(value, dueTime, group, span, isCommittedLater: true, cancellationToken).InPlace();
+        (string id, Operation[] writes) =
+            await BuildWritesAsync(value, dueTime, group, span, transaction: null, isCommittedLater: true, cancellationToken).InPlace();
         return (id, writes is [var singleWrite] ? singleWrite : Operation.Nested(Transaction.Always(writes)));
     }
 
     private async Task<(string Id, Operation[] Writes)> BuildWritesAsync(
-        ReadOnlyMemory<byte> value, QueueDueTime? dueTime, string? group, GuardedActivity? span, bool isCommittedLater,
-        CancellationToken cancellationToken)
+        ReadOnlyMemory<byte> value, QueueDueTime? dueTime, string? group, GuardedActivity? span, OptimisticTransaction? transaction,
+        bool isCommittedLater, CancellationToken cancellationToken)
     {
         string? escapedGroup = group is null ? null : QueueItemIdCodec.EscapeGroup(group);
         TimeSpan delay = dueTime?.Date - context.Now is { Ticks: > 0 } untilDue ? untilDue : dueTime?.Delay ?? TimeSpan.Zero;
         QueueKeyLayout.ValidateDelay(delay);
-        // Any key gives the revision. This one is within the prefix that the producer needs permission for.
-        RangeResult revisionProbe = await context.Store.RangeAsync(keyLayout.Items.SingleKeyRange(""), CountOnlyOptions, cancellationToken).InPlace();
+        cancellationToken.ThrowIfCancellationRequested();
+        if (transaction?.ItemSequence is not { } sequence)
+        {
+            sequence = context.IdGenerator.SequenceOf(transaction?.SnapshotRevision ?? await ReadRevisionAsync(cancellationToken).InPlace());
+            sequence = transaction?.KeepFirstItemSequence(sequence) ?? sequence;
+        }
         DateTimeOffset now = context.Now;
         // A date is rounded up to a whole millisecond.
-        string id = context.IdGenerator.NextId(revisionProbe.Revision, dueTime?.Date?.AddTicks(TimeSpan.TicksPerMillisecond - 1) ?? now + delay);
+        string id = context.IdGenerator.NextId(sequence, dueTime?.Date?.AddTicks(TimeSpan.TicksPerMillisecond - 1) ?? now + delay);
         if (escapedGroup is not null)
             id = QueueItemIdCodec.WithGroup(id, escapedGroup);
         Operation[] delayWrites = dueTime?.Date is not null
@@ -94,6 +101,14 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         span?.SetTag(QueueTracing.MessageIdTag, id);
         Operation? tracePut = span is null ? null : Operation.Put(keyLayout.TraceContextKey(id), QueueTracing.EncodeTraceContext(span.Activity));
         return (id, [new PreparedQueueItem(keyLayout, id, value, tracePut).ToOperation(), .. delayWrites]);
+    }
+
+    // A far older revision would put the item ahead of a backlog in lists and in the queue's age, and make consumers read further ahead.
+    private async ValueTask<long> ReadRevisionAsync(CancellationToken cancellationToken)
+    {
+        RangeOptions options = StoreEnvironment.HasRecentCopy(context.Store) ? LocalCountOptions : CountOnlyOptions;
+        // Any key gives the revision. This one is within the prefix that the producer needs permission for.
+        return (await context.Store.RangeAsync(keyLayout.Items.SingleKeyRange(""), options, cancellationToken).InPlace()).Revision;
     }
 
     private Operation[] DelayUntilDateOperations(string id, DateTimeOffset now, TimeSpan delay) =>

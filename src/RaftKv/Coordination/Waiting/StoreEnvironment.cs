@@ -34,6 +34,12 @@ internal static class StoreEnvironment
     /// <summary>Whether a member in this process serves the store's requests.</summary>
     public static bool IsEmbedded(IKeyValueStore store) => EmbeddedStoreOf(store) is not null;
 
+    /// <summary>Whether a serializable read is known to lag by less than about a request timeout.</summary>
+    /// <remarks>
+    /// Never for a client. It spreads its reads over all members, of which one may be cut off, and it batches only linearizable reads.
+    /// </remarks>
+    public static bool HasRecentCopy(IKeyValueStore store) => EmbeddedStoreOf(store) is { IsReady: true };
+
     /// <summary>Returns an object that is the same for all callers that may share a request, a watch or a lease.</summary>
     /// <remarks>
     /// A decorator can route or authorize a request by an <see cref="AsyncLocal{T}"/>. Behind one, only callers with the same execution context are
