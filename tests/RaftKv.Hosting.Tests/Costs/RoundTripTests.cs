@@ -65,6 +65,31 @@ public sealed class RoundTripTests
     public void A_call_takes_the_documented_round_trips(string name) => _zones.AssertDocumented(name, store => Prepare(name, store));
 
     [Theory, Long]
+    [InlineData(Update, 2, 2, 4)]
+    [InlineData(Renewal, 1, 2, 2)]
+    [InlineData("Acquire and release a free lock", 2, 2, 4)]
+    [InlineData("Enqueue, take and complete an item", 3, 3, 6)]
+    [InlineData("Execute an object's command", 2, 2, 4)]
+    public void Calls_without_a_pause_keep_their_round_trips_beside_writes_on_the_other_follower(string name, int leader, int follower, int learner)
+    {
+        SplittableRandom random = new(1);
+        KeepWriting();
+
+        Assert.Equal(leader, Mean(Prepare(name, _zones.Leader)), tolerance: 0.05);
+        Assert.Equal(follower, Mean(Prepare(name, _zones.Follower)), tolerance: 0.05);
+        Assert.Equal(learner, Mean(Prepare(name, _zones.Learner)), tolerance: 0.05);
+
+        // The first calls may take more round trips.
+        double Mean(Func<Task> call) => Enumerable.Range(0, 10).Select(_ => _zones.CountTrips(call)).ToArray()[2..].Average();
+
+        void KeepWriting()
+        {
+            _ = _zones.Stores[2].PutAsync("other", "v").AsTask();
+            _zones.Cluster.Events.ScheduleAfter(random.Next((int)ZonedCluster.TripMicros), KeepWriting);
+        }
+    }
+
+    [Theory, Long]
     [InlineData(Read, 1.25, 1.25)]
     [InlineData(Update, 2.3, 3.3)]
     [InlineData(Optimistic, 2.3, 3.3)]
