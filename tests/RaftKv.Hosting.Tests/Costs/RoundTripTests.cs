@@ -40,6 +40,11 @@ public sealed class RoundTripTests
         ["Win an election and resign"] = static async on => await on.Store.Elections.LeadAsync("k", Value).FirstAsync(),
         ["Arrive last at a barrier"] = static async on => await on.Store.Barriers.SignalAndWaitAsync("k", 1),
         ["Enqueue an item"] = static async on => await on.Store.Queues.EnqueueAsync("k", Value),
+        ["Enqueue 100 items in one transaction"] = static async on => await on.Store.TransactAsync(async transaction =>
+        {
+            for (int i = 0; i < 100; i++)
+                await on.Store.Queues.EnqueueAsync(transaction, "k", Value);
+        }),
         ["Enqueue, take and complete an item"] = static async on =>
         {
             await on.Store.Queues.EnqueueAsync("k", Value);
@@ -58,6 +63,31 @@ public sealed class RoundTripTests
     [Theory, Long]
     [MemberData(nameof(Names))]
     public void A_call_takes_the_documented_round_trips(string name) => _zones.AssertDocumented(name, store => Prepare(name, store));
+
+    [Theory, Long]
+    [InlineData(Update, 2, 2, 4)]
+    [InlineData(Renewal, 1, 2, 2)]
+    [InlineData("Acquire and release a free lock", 2, 2, 4)]
+    [InlineData("Enqueue, take and complete an item", 3, 3, 6)]
+    [InlineData("Execute an object's command", 2, 2, 4)]
+    public void Calls_without_a_pause_keep_their_round_trips_beside_writes_on_the_other_follower(string name, int leader, int follower, int learner)
+    {
+        SplittableRandom random = new(1);
+        KeepWriting();
+
+        Assert.Equal(leader, Mean(Prepare(name, _zones.Leader)), tolerance: 0.05);
+        Assert.Equal(follower, Mean(Prepare(name, _zones.Follower)), tolerance: 0.05);
+        Assert.Equal(learner, Mean(Prepare(name, _zones.Learner)), tolerance: 0.05);
+
+        // The first calls may take more round trips.
+        double Mean(Func<Task> call) => Enumerable.Range(0, 10).Select(_ => _zones.CountTrips(call)).ToArray()[2..].Average();
+
+        void KeepWriting()
+        {
+            _ = _zones.Stores[2].PutAsync("other", "v").AsTask();
+            _zones.Cluster.Events.ScheduleAfter(random.Next((int)ZonedCluster.TripMicros), KeepWriting);
+        }
+    }
 
     [Theory, Long]
     [InlineData(Read, 1.25, 1.25)]
@@ -101,6 +131,27 @@ public sealed class RoundTripTests
 
         _zones.Cluster.Run(1_100_000);
         Assert.Equal(1, CountTripsOfSecondCall(read), tolerance: 0.05);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_lagging_follower_writes_a_sliding_entry_whose_lease_it_still_sees(bool isRevoked)
+    {
+        Func<Task> write = Prepare("Write a sliding cache entry", _zones.Follower);
+        _zones.Wait(write());
+        _zones.Wait(write());
+        long lease = _zones.Wait(_zones.Leader.GetAsync("cache/k"))!.Lease;
+        _zones.Cluster.Network.Clog(_zones.Leader.Status.NodeId, _zones.Follower.Status.NodeId);
+        _zones.Wait(isRevoked ? _zones.Leader.Leases.RevokeAsync(lease).AsTask() : _zones.Leader.DeleteAsync("cache/k").AsTask());
+
+        Task call = write();
+        _zones.Cluster.Network.Heal();
+        _zones.Wait(call);
+
+        long newLease = _zones.Wait(_zones.Leader.GetAsync("cache/k"))!.Lease;
+        Assert.Equal(isRevoked, newLease != lease);
+        Assert.InRange(_zones.Wait(_zones.Leader.Leases.GetAsync(newLease))!.Remaining, Hour, 1.02 * Hour);
     }
 
     private double CountTripsOfSecondCall(Func<Task> call)
