@@ -70,7 +70,8 @@ public static class WebExtensions
     private static IAsyncEnumerable<FeedEvent> ReadFeed(IKeyValueStore store, KeyRange keys, HttpContext http, FeedOptions? options)
     {
         ArgumentNullException.ThrowIfNull(http);
-        IAsyncEnumerable<FeedEvent> feed = store.ReadFeedAsync(keys, http.Request.Headers["Last-Event-ID"], options);
+        IAsyncEnumerable<FeedEvent> feed =
+            FeedExtensions.ValidateAndReadAsync(store, keys, http.Request.Headers["Last-Event-ID"], options, http.Abort, CancellationToken.None);
         ConfidentialKeyRanges hiddenKeys = FeedKeyFilter.FindHiddenKeys(http.RequestServices, store, keys);
         return feed.Where(next => !hiddenKeys.Contains(next.Key));
     }

@@ -22,6 +22,9 @@ public sealed class AwaitTests
         // These pass on the batches of a watch and the snapshots of a view, which arrive on the thread pool.
         "LeaderLossMonitor.GuardAsync", "LeaderLossMonitor.ExplainCancellationAsync",
 
+        // These read for a feed, whose consumer runs next.
+        "FeedReader", "FeedPageReader", "FeedMemoryBudget",
+
         // These call a cloud SDK, which needs the thread pool anyway.
         "BucketRequest", "BucketTarget", "RangeRequestStream",
 

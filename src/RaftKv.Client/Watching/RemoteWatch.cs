@@ -21,6 +21,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
 
     private long _bufferedBytes;
     private int _isPaused;
+    private volatile bool _hasOverflowed;
 
     /// <summary>The first revision that has not been queued for the consumer.</summary>
     public long NextRevisionToBuffer { get; private set; } = startRevision;
@@ -32,7 +33,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
     public long IdOnCurrentStream { get; set; }
 
     /// <summary>Whether the buffer is full, so that the watch must pause.</summary>
-    public bool IsBufferFull => Volatile.Read(ref _bufferedBytes) > bufferBytesMax;
+    public bool IsBufferFull => _hasOverflowed || Volatile.Read(ref _bufferedBytes) > bufferBytesMax;
 
     /// <summary>Whether the watch is paused until the consumer has caught up.</summary>
     public bool IsPaused => Volatile.Read(ref _isPaused) != 0;
@@ -41,7 +42,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
     public WatchCreateRequest BuildCreateRequest(long id)
     {
         // Drop the fragments of an incomplete revision, because the server sends them again.
-        _pendingEvents.Clear();
+        DropPendingEvents();
         WatchCreateRequest request = new()
         {
             Key = _wireRange.Key,
@@ -72,6 +73,8 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
     /// <summary>Handles a response. A response without events is a progress notification.</summary>
     public void HandleResponse(WatchResponse response)
     {
+        if (_hasOverflowed)
+            return;
         if (response.Events.Count == 0)
         {
             if (response.Header.Revision < NextRevisionToBuffer || _pendingEvents.Count > 0)
@@ -83,8 +86,15 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
         }
         foreach (Event change in response.Events)
         {
-            if (change.Kv.ModRevision >= NextRevisionToBuffer)
-                _pendingEvents.Add(EtcdResponseMapper.ToWatchEvent(change));
+            if (change.Kv.ModRevision < NextRevisionToBuffer)
+                continue;
+            WatchEvent received = EtcdResponseMapper.ToWatchEvent(change);
+            if (options.BufferBudget?.TryBuffer(received) == false)
+            {
+                EndWithOverflow(received.Revision);
+                return;
+            }
+            _pendingEvents.Add(received);
         }
         if (_pendingEvents.Count > 0)
             BufferCompleteRevisions(isLastRevisionComplete: !response.Fragment);
@@ -98,7 +108,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
     public bool TryPause()
     {
         Interlocked.Exchange(ref _isPaused, 1);
-        return Interlocked.Read(ref _bufferedBytes) > 0 || !TryResume();
+        return _hasOverflowed || Interlocked.Read(ref _bufferedBytes) > 0 || !TryResume();
     }
 
     /// <summary>Clears the paused flag. Returns true if this call cleared it.</summary>
@@ -115,12 +125,30 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
             if (_bufferedBatches.Reader.TryRead(out (WatchBatch Batch, long Bytes) readyBatch))
             {
                 Interlocked.Add(ref _bufferedBytes, -readyBatch.Bytes);
+                options.BufferBudget?.Unbuffer(readyBatch.Batch.Events);
                 return readyBatch.Batch;
             }
-            if (TryResume())
+            if (!_hasOverflowed && TryResume())
                 resume(this);
             await _bufferedBatches.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false);
         }
+    }
+
+    // The watch stays paused at the server until its consumer has taken the complete revisions.
+    private void EndWithOverflow(long revision)
+    {
+        if (_pendingEvents.Count > 0)
+            BufferCompleteRevisions(isLastRevisionComplete: _pendingEvents[^1].Revision != revision);
+        DropPendingEvents();
+        _hasOverflowed = true;
+        End(new WatchOverflowException(isBacklog: Interlocked.Read(ref _bufferedBytes) > 0));
+    }
+
+    private void DropPendingEvents()
+    {
+        options.BufferBudget?.Unbuffer(_pendingEvents);
+        _pendingEvents.Clear();
+        _pendingEvents.TrimExcess();
     }
 
     // Delivers only complete revisions. The last revision of a fragment may continue in the next response.

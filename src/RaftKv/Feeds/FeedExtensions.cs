@@ -21,11 +21,17 @@ public static class FeedExtensions
     /// </exception>
     /// <exception cref="InvalidRequestException">An option is out of range, or a key is too long.</exception>
     public static IAsyncEnumerable<FeedEvent> ReadFeedAsync(
-        this IKeyValueStore store, KeyRange keys, string? cursor = null, FeedOptions? options = null, CancellationToken cancellationToken = default)
+        this IKeyValueStore store, KeyRange keys, string? cursor = null, FeedOptions? options = null,
+        CancellationToken cancellationToken = default) =>
+        ValidateAndReadAsync(store, keys, cursor, options, abortConsumer: null, cancellationToken);
+
+    /// <inheritdoc cref="FeedReader.ReadAsync"/>
+    internal static IAsyncEnumerable<FeedEvent> ValidateAndReadAsync(
+        IKeyValueStore store, KeyRange keys, string? cursor, FeedOptions? options, Action? abortConsumer, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(keys);
         options?.Validate();
-        return new FeedReader(store, keys, options ?? FeedOptions.Default).ReadAsync(cursor, cancellationToken);
+        return FeedReader.ReadAsync(store, keys, cursor, options ?? FeedOptions.Default, abortConsumer, cancellationToken);
     }
 }

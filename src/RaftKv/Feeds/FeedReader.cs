@@ -4,20 +4,41 @@ using RaftKv.Watch;
 
 namespace RaftKv;
 
-/// <summary>Builds a feed from a read at one revision and a watch of the later ones.</summary>
-internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOptions options)
+/// <summary>Builds a feed from a read at one revision and a watch of the later ones. An instance lasts until the feed's next reset.</summary>
+/// <remarks>Only the <see cref="FeedBuffer"/> refers to undelivered events. If it loses them, they are read again from the feed's position.</remarks>
+internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOptions options, FeedBuffer buffer, HistoryId history)
 {
+    // Small enough that a batch of even the shortest keys needs almost no room in the budget.
+    private const int BatchBytesMax = 4 * 1024;
+
     // Values that are dropped faster than they can be read would otherwise cause a busy loop of resets.
     private static readonly TimeSpan ResetIntervalMin = TimeSpan.FromSeconds(1);
 
     private readonly TimeProvider _clock = StoreEnvironment.TimeProviderOf(store);
+    private readonly FeedCursorCodec _codec = new(history, keys, options.ChangesOnly);
+    private FeedPosition _position;
 
-    public async IAsyncEnumerable<FeedEvent> ReadAsync(string? cursor, [EnumeratorCancellation] CancellationToken cancellationToken)
+    // Why the last watch has ended, or null if the store has ended it.
+    private WatchOverflowException? _overflow;
+
+    /// <param name="store">The store.</param>
+    /// <param name="keys">The keys.</param>
+    /// <param name="cursor">Where to resume, or null.</param>
+    /// <param name="options">The feed's options.</param>
+    /// <param name="abortConsumer">Closes the connection of a consumer that stalls on a large value while other feeds wait for its memory.</param>
+    /// <param name="cancellationToken">Ends the feed.</param>
+    public static async IAsyncEnumerable<FeedEvent> ReadAsync(
+        IKeyValueStore store, KeyRange keys, string? cursor, FeedOptions options, Action? abortConsumer,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
+        TimeProvider clock = StoreEnvironment.TimeProviderOf(store);
+        FeedBuffer buffer = new(FeedMemoryBudget.Of(store), abortConsumer);
         for (; ; cursor = null)
         {
-            long startedAt = _clock.GetTimestamp();
-            IAsyncEnumerator<FeedEvent> events = ReadUntilGapAsync(cursor, cancellationToken).GetAsyncEnumerator(cancellationToken);
+            long startedAt = clock.GetTimestamp();
+            HistoryId history = await StoreEnvironment.ReadHistoryIdAsync(store, cancellationToken).ConfigureAwait(false);
+            FeedReader reader = new(store, keys, options, buffer, history);
+            IAsyncEnumerator<FeedEvent> events = reader.ReadUntilGapAsync(cursor, cancellationToken).GetAsyncEnumerator(cancellationToken);
             await using (events.ConfigureAwait(false))
             {
                 while (true)
@@ -34,91 +55,164 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
                     yield return events.Current;
                 }
             }
-            if (cursor is null && ResetIntervalMin - _clock.GetElapsedTime(startedAt) is { Ticks: > 0 } pause)
-                await InPlaceTask.Delay(pause, _clock).OrCanceled(cancellationToken).ConfigureAwait(false);
+            if (cursor is null && ResetIntervalMin - clock.GetElapsedTime(startedAt) is { Ticks: > 0 } pause)
+                await InPlaceTask.Delay(pause, clock).OrCanceled(cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private static FeedEvent CreateMarker(FeedEventKind kind, FeedPosition position, FeedCursorCodec codec) =>
-        new() { Kind = kind, Cursor = codec.Encode(position), Revision = position.Revision };
+    private FeedEvent CreateMarker(FeedEventKind kind) => new() { Kind = kind, Cursor = _codec.Encode(_position), Revision = _position.Revision };
 
-    private static FeedEvent CreateChange(ReadOnlyMemory<byte> key, long revision, KeyValue? current, string cursor) => new()
+    private FeedEvent CreateChange(WatchEvent change) => new()
     {
-        Kind = current is null ? FeedEventKind.Delete : FeedEventKind.Put,
-        Cursor = cursor,
-        Revision = revision,
-        Key = key,
-        Current = current,
+        Kind = change.Current is null ? FeedEventKind.Delete : FeedEventKind.Put,
+        Cursor = _codec.Encode(_position),
+        Revision = change.Revision,
+        Key = change.Key,
+        Current = change.Current,
     };
 
     private async IAsyncEnumerable<FeedEvent> ReadUntilGapAsync(string? cursor, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        FeedCursorCodec codec =
-            new(await StoreEnvironment.ReadHistoryIdAsync(store, cancellationToken).ConfigureAwait(false), keys, options.ChangesOnly);
         // The read is linearizable, so a newer cursor cannot come from a member that is merely ahead of this one.
         long currentRevision = (await ProbeAsync(revision: 0, cancellationToken).ConfigureAwait(false)).Revision;
-        if (codec.Decode(cursor) is { } position && position.LastSeenRevision <= currentRevision)
+        if (_codec.Decode(cursor) is { } position && position.LastSeenRevision <= currentRevision)
         {
+            _position = position;
             // The watch would accept the compacted revision itself, although etcd may have discarded that revision's deletes.
             await ProbeAsync(position.Revision, cancellationToken).ConfigureAwait(false);
         }
         else
         {
-            position = new FeedPosition(currentRevision, IsInSnapshot: !options.ChangesOnly);
-            yield return CreateMarker(FeedEventKind.Reset, position, codec);
+            _position = new FeedPosition(currentRevision, IsInSnapshot: !options.ChangesOnly);
+            yield return CreateMarker(FeedEventKind.Reset);
         }
-        if (position.IsInSnapshot)
+        try
         {
-            long number = 0;
-            RangeOptions snapshot = new() { Revision = position.Revision };
-            await foreach (KeyValue pair in store.EnumerateAsync(keys, snapshot, cancellationToken).ConfigureAwait(false))
+            if (_position.IsInSnapshot)
             {
-                if (++number > position.Delivered)
-                    yield return CreateChange(pair.Key, pair.ModRevision, pair, codec.Encode(position with { Delivered = number }));
+                await foreach (FeedEvent next in ReadSnapshotAsync(cancellationToken).ConfigureAwait(false))
+                    yield return next;
             }
-            position = new FeedPosition(position.Revision);
+            await foreach (FeedEvent next in FollowAsync(cancellationToken).ConfigureAwait(false))
+                yield return next;
         }
-        await foreach (FeedEvent next in FollowAsync(position, codec, cancellationToken).ConfigureAwait(false))
-            yield return next;
+        finally
+        {
+            buffer.Clear();
+        }
     }
 
-    private async IAsyncEnumerable<FeedEvent> FollowAsync(
-        FeedPosition position, FeedCursorCodec codec, [EnumeratorCancellation] CancellationToken cancellationToken)
+    private async IAsyncEnumerable<FeedEvent> ReadSnapshotAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        await foreach (WatchBatch? batch in WatchWithTicksAsync(position.Revision + 1, cancellationToken).ConfigureAwait(false))
+        FeedPageReader pages = new(store, keys, _position.Revision, buffer);
+        if (_position.Delivered > 0)
+            await pages.SkipAsync(_position.Delivered, cancellationToken).ConfigureAwait(false);
+        for (bool isComplete = false; !isComplete;)
         {
-            if (batch is null)
+            await pages.LoadAsync(() => SharingKeyOf(_position), cancellationToken).ConfigureAwait(false);
+            for (int index = 0; EventAt(index, out _) is { } put; index++)
             {
-                if (position.Delivered == 0)
-                    yield return CreateMarker(FeedEventKind.Progress, position, codec);
+                pages.ContinueAfter(put.Key);
+                _position = _position with { Delivered = _position.Delivered + 1 };
+                yield return CreateChange(put);
+            }
+            isComplete = buffer.Chunk?.IsLastPage == true;
+        }
+        buffer.ReleaseChunk();
+        _position = new FeedPosition(_position.Revision);
+    }
+
+    private async IAsyncEnumerable<FeedEvent> FollowAsync([EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        await foreach (bool hasBatch in LoadBatchesAsync(cancellationToken).ConfigureAwait(false))
+        {
+            if (!hasBatch)
+            {
+                if (_position.Delivered == 0)
+                    yield return CreateMarker(FeedEventKind.Progress);
                 continue;
             }
-            IReadOnlyList<WatchEvent> changes = batch.Events;
-            for (int index = 0, number = 0; index < changes.Count; index++)
+            for (int index = 0, number = 1; EventAt(index, out bool endsRevision) is { } change; index++, number = endsRevision ? 1 : number + 1)
             {
-                WatchEvent change = changes[index];
-                number = index > 0 && changes[index - 1].Revision == change.Revision ? number + 1 : 1;
-                if (change.Revision == position.Revision + 1 && number <= position.Delivered)
+                if (change.Revision == _position.Revision + 1 && number <= _position.Delivered)
                     continue;
                 // A watch delivers a dropped value as an empty one. A read of it throws CompactedException.
                 if (change.Current is { Value.IsEmpty: true })
                     await store.GetAsync(change.Key, new ReadOptions { Revision = change.Revision }, cancellationToken).ConfigureAwait(false);
-                bool endsRevision = index + 1 == changes.Count || changes[index + 1].Revision != change.Revision;
-                position = endsRevision ? new FeedPosition(change.Revision) : new FeedPosition(change.Revision - 1, number);
-                yield return CreateChange(change.Key, change.Revision, change.Current, codec.Encode(position));
+                _position = endsRevision ? new FeedPosition(change.Revision) : new FeedPosition(change.Revision - 1, number);
+                yield return CreateChange(change);
             }
-            if (batch.Revision > position.Revision)
-                position = new FeedPosition(batch.Revision);
+            if (buffer.Chunk?.Revision is { } revision && revision > _position.Revision)
+                _position = new FeedPosition(revision);
         }
     }
 
-    // Yields null at once, and again after each progress interval.
-    private async IAsyncEnumerable<WatchBatch?> WatchWithTicksAsync(long fromRevision, [EnumeratorCancellation] CancellationToken cancellationToken)
+    // Returns null after the chunk's last event, or if the budget has taken the chunk away.
+    private WatchEvent? EventAt(int index, out bool endsRevision)
     {
-        yield return null;
+        IReadOnlyList<WatchEvent> events = buffer.Chunk?.Events ?? [];
+        endsRevision = index >= events.Count - 1 || events[index + 1].Revision != events[index].Revision;
+        return index < events.Count ? events[index] : null;
+    }
+
+    // Yields true when the buffer has the next batch, and false when a progress event is due.
+    private async IAsyncEnumerable<bool> LoadBatchesAsync([EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            _overflow = null;
+            await foreach (bool hasBatch in WatchWithTicksAsync(_position.Revision + 1, cancellationToken).ConfigureAwait(false))
+                yield return hasBatch;
+            buffer.Clear();
+            if (_overflow is null)
+                yield break;
+            if (!_overflow.IsBacklog)
+            {
+                await buffer.HoldSharedAsync(
+                    SharingKeyOf(new FeedPosition(_position.Revision)), () => ReadLargeBatchAsync(cancellationToken), cancellationToken)
+                    .ConfigureAwait(false);
+                yield return true;
+                buffer.ReleaseChunk();
+            }
+            await RequireResumableAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<FeedChunk> ReadLargeBatchAsync(CancellationToken cancellationToken)
+    {
+        await RequireResumableAsync(cancellationToken).ConfigureAwait(false);
+        WatchOptions watchOptions = new() { FromRevision = _position.Revision + 1, BatchBytesMax = BatchBytesMax, RequiresLeader = true };
+        await foreach (WatchBatch batch in store.WatchAsync(keys, watchOptions, cancellationToken).ConfigureAwait(false))
+            return new FeedChunk(batch.Events, batch.Revision);
+        return new FeedChunk([], _position.Revision);
+    }
+
+    // A new watch needs the same checks as a cursor, because the store may have been compacted or restored since the last one.
+    private async Task RequireResumableAsync(CancellationToken cancellationToken)
+    {
+        if (await StoreEnvironment.ReadHistoryIdAsync(store, cancellationToken).ConfigureAwait(false) != history)
+            throw new CompactedException(_position.Revision, _position.Revision + 1);
+        await ProbeAsync(_position.Revision, cancellationToken).ConfigureAwait(false);
+    }
+
+    // A cursor identifies the history, the range and the position.
+    private object SharingKeyOf(FeedPosition position) => (store, StoreEnvironment.SharingScopeOf(store), _codec.Encode(position));
+
+    // Yields false at once, and again after each progress interval. Ends if a batch does not fit into the buffer.
+    private async IAsyncEnumerable<bool> WatchWithTicksAsync(long fromRevision, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        yield return false;
         using CancellationTokenSource stopSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         ProgressDemand demand = new();
-        WatchOptions watchOptions = new() { FromRevision = fromRevision, ReportsProgress = true, ProgressDemand = demand, RequiresLeader = true };
+        WatchOptions watchOptions = new()
+        {
+            FromRevision = fromRevision,
+            ReportsProgress = true,
+            ProgressDemand = demand,
+            RequiresLeader = true,
+            BatchBytesMax = BatchBytesMax,
+            BufferBudget = buffer,
+        };
         IAsyncEnumerator<WatchBatch> batches = store.WatchAsync(keys, watchOptions, stopSource.Token).GetAsyncEnumerator(stopSource.Token);
         Task<bool>? nextBatch = null;
         try
@@ -130,10 +224,11 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
                 await InPlaceTask.WhenAny(nextBatch, tick).ConfigureAwait(false);
                 if (nextBatch.IsCompleted)
                 {
-                    if (!await nextBatch.ConfigureAwait(false))
+                    _overflow = nextBatch.Exception?.InnerException as WatchOverflowException;
+                    if (_overflow is not null || !await nextBatch.ConfigureAwait(false) || !TryHold(batches.Current))
                         yield break;
                     nextBatch = null;
-                    yield return batches.Current;
+                    yield return true;
                 }
                 if (!tick.IsCompleted)
                     continue;
@@ -141,7 +236,7 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
                 hasDemanded = !hasDemanded;
                 if (!hasDemanded)
                 {
-                    yield return null;
+                    yield return false;
                     continue;
                 }
                 // Ask for one progress report halfway through the interval, so that writes to other keys do not each wake every feed.
@@ -159,6 +254,14 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
 
         // CancelAsync would run the callbacks on the thread pool.
         static void Cancel(CancellationTokenSource source) => source.Cancel();
+    }
+
+    // The batch stays in the budget until the next one arrives, because the watch refers to it for that long.
+    private bool TryHold(WatchBatch batch)
+    {
+        if (!buffer.TryHold(new FeedChunk(batch.Events, batch.Revision)))
+            _overflow = new WatchOverflowException(isBacklog: false);
+        return _overflow is null;
     }
 
     private ValueTask<RangeResult> ProbeAsync(long revision, CancellationToken cancellationToken) =>

@@ -52,6 +52,7 @@ internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watch
     // Returns the next revision to read.
     private long Read(long fromRevision, int changesMax)
     {
+        long bytesMax = Math.Min(revisionBytesMax, watcher.Options.BufferBudget?.RevisionBytesMax ?? long.MaxValue);
         ChangeBatch batch = view.ReadChanges(new ChangeQuery
         {
             FromRevision = fromRevision,
@@ -60,10 +61,14 @@ internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watch
             WithPrevious = watcher.Options.IncludePrevious,
             BytesMax = watcher.Options.BatchBytesMax,
             ChangesMax = changesMax,
-            RevisionBytesMax = revisionBytesMax,
+            RevisionBytesMax = bytesMax,
         });
         if (batch.IsNextTooLarge && batch.NextRevision == watcher.NextRevision)
-            throw CompactedException.ForOversizedRevision(watcher.NextRevision, revisionBytesMax);
+        {
+            throw bytesMax < revisionBytesMax
+                ? new WatchOverflowException(isBacklog: false)
+                : CompactedException.ForOversizedRevision(watcher.NextRevision, revisionBytesMax);
+        }
         _events.AddRange(batch.Changes.Select(WatchEvent.Of).Where(watcher.Accepts));
         _bytesRead += batch.Changes.Sum(
             change => (long)change.Current.Key.Length + change.Current.Value.Length + (change.Previous?.Value.Length ?? 0));

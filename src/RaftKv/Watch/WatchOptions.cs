@@ -38,6 +38,9 @@ public sealed class WatchOptions
     /// <summary>Lets an embedded store skip the progress reports for which nobody waits. Null to report all.</summary>
     internal ProgressDemand? ProgressDemand { get; init; }
 
+    /// <summary>Limits the memory of a feed's watch. Null for all other watches.</summary>
+    internal IWatchBufferBudget? BufferBudget { get; init; }
+
     /// <summary>Returns options that start at the given revision, unless a start revision is already set.</summary>
     internal WatchOptions WithStartRevisionIfUnset(long revision) => FromRevision != 0 ? this : new WatchOptions
     {
