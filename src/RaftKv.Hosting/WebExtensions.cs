@@ -73,6 +73,7 @@ public static class WebExtensions
         IAsyncEnumerable<FeedEvent> feed =
             FeedExtensions.ValidateAndReadAsync(store, keys, http.Request.Headers["Last-Event-ID"], options, http.Abort, CancellationToken.None);
         ConfidentialKeyRanges hiddenKeys = FeedKeyFilter.FindHiddenKeys(http.RequestServices, store, keys);
+        FeedEventStream.DisableProxyBuffering(http.Response);
         return feed.Where(next => !hiddenKeys.Contains(next.Key));
     }
 }

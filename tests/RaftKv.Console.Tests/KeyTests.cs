@@ -137,6 +137,16 @@ public sealed class KeyTests
     }
 
     [Fact]
+    public async Task A_watch_asks_nginx_not_to_buffer_it()
+    {
+        await using ConsoleHost host = await ConsoleHost.StartAsync();
+
+        using HttpResponseMessage response = await host.Client.GetAsync("api/watch", HttpCompletionOption.ResponseHeadersRead);
+
+        Assert.Equal(["no"], response.Headers.GetValues("X-Accel-Buffering"));
+    }
+
+    [Fact]
     public async Task A_watch_streams_the_changes_under_its_prefix()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();

@@ -4,6 +4,7 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
+using RaftKv.Hosting.Http;
 using RaftKv.Watch;
 using RaftKv.WebConsole.Responses;
 
@@ -44,6 +45,7 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         if (!isAlreadyAudited)
             guard.AuditStreamStart(context);
         context.Response.ContentType = "text/event-stream";
+        FeedEventStream.DisableProxyBuffering(context.Response);
         try
         {
             // Clear the ID. Otherwise the browser would send it again after a broken connection, and get changes twice.

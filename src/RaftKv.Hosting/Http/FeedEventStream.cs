@@ -36,6 +36,13 @@ internal static class FeedEventStream
         }
     }
 
+    /// <summary>Asks nginx to pass each event on at once. By default it waits until its buffer is full.</summary>
+    public static void DisableProxyBuffering(HttpResponse response)
+    {
+        if (!response.HasStarted)
+            response.Headers.TryAdd("X-Accel-Buffering", "no");
+    }
+
     /// <summary>The default data of an event.</summary>
     public static string ToJson(FeedEvent next)
     {

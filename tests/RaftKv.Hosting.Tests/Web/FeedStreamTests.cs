@@ -41,6 +41,17 @@ public sealed class FeedStreamTests
     }
 
     [Fact]
+    public async Task A_stream_asks_nginx_not_to_buffer_it()
+    {
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        await using WebReplica replica = await WebReplica.StartAsync(builder => builder.Services.AddSingleton<IKeyValueStore>(store), MapFeed);
+
+        using HttpResponseMessage response = await replica.Client.GetAsync("/", HttpCompletionOption.ResponseHeadersRead);
+
+        Assert.Equal(["no"], response.Headers.GetValues("X-Accel-Buffering"));
+    }
+
+    [Fact]
     public async Task A_value_that_is_not_UTF_8_is_sent_as_Base64()
     {
         await using KeyValueStore store = await TestHost.OpenStoreAsync();
