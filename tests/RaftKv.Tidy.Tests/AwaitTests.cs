@@ -14,7 +14,7 @@ public sealed class AwaitTests
         // These call the application's functions, JSON converters, event handlers or streams.
         "OptimisticTransactionRunner", "OptimisticTransaction.GetAsync", "UpdatePipeline", "WatchedRangeCache", "LeaderChangedDispatcher",
         "StoreSnapshotCopy", "JsonExtensions", "RangeLoad",
-        "KeyValueStore.BackupAsync", "PartitionRun.InvokeAsync",
+        "KeyValueStore.BackupAsync", "SupervisedLoop.InvokeAsync", "PartitionRun.CallAsync",
 
         // These read the history for watches, which must not delay the apply thread.
         "RevisionSignal", "ChangeFeed", "WatchHub", "WatchSet",
@@ -64,7 +64,8 @@ public sealed class AwaitTests
         "Counters.WritePendingBatchesAsync", "ObjectCommandSender.RunSendLoopAsync",
 
         // Other background work starts these.
-        "BufferedQueueWatcher.RunAsync", "ObjectSnapshotManager.StoreSnapshotAsync", "PartitionSession.RunPartitionAsync", "PartitionRun.InvokeAsync",
+        "BufferedQueueWatcher.RunAsync", "ObjectSnapshotManager.StoreSnapshotAsync", "PartitionSession.RunPartitionAsync",
+        "SupervisedLoop.InvokeAsync",
     ];
 
     // A thread of the library has no caller. The others restore the context in a scope, or pass the rule on to their callers.

@@ -74,7 +74,7 @@ internal sealed record PartitionSetStatus(string Name, int? Count, IReadOnlyList
         return new PartitionOwnerStatus(replica, count, isRegistered, indexes.Length, string.Join(", ", ranges));
     }
 
-    private sealed record Owner(long Lease, int Count, int Index, string Replica, PartitionFailure? Failure);
+    private sealed record Owner(long Lease, int Count, int Index, string Replica, WorkFailure? Failure);
 }
 
 /// <summary>A replica and its partitions.</summary>

@@ -266,14 +266,14 @@ public sealed class PartitionTests
         });
 
         await member.DelayAsync(80 * Second);
-        Assert.Equal(new PartitionFailure(7, "IOException: No device."), await StoredFailureAsync());
+        Assert.Equal(new WorkFailure(7, "IOException: No device."), await StoredFailureAsync());
         await member.DelayAsync(45 * Second);
 
         Assert.Equal([(0, 0), (1, 0), (1, 1), (1, 3), (1, 7), (1, 15), (1, 31), (1, 61), (1, 91)], calls.Order());
         Assert.Equal(7, member.Log.LinesOf(652).Length);
         Assert.Null(await StoredFailureAsync());
 
-        async Task<PartitionFailure?> StoredFailureAsync() =>
+        async Task<WorkFailure?> StoredFailureAsync() =>
             PartitionKeys.ReadOwnerValue((await member.Store.RangeAsync(Keys.OwnerRange(2, 1))).Items[0]).Failure;
     });
 

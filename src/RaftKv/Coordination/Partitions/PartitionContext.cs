@@ -31,7 +31,7 @@ internal sealed class PartitionContext(
     /// <summary>The context in which the application's method runs.</summary>
     public ExecutionContext? CallerContext { get; set; }
 
-    /// <summary>For each partition, the last call in this process together with the pause after it.</summary>
+    /// <summary>For each partition, the calls of the last ownership in this process, together with the pause after them.</summary>
     public Task?[] LastCalls { get; } = new Task?[settings.Count];
 
     /// <summary>Why this replica cannot use the store, or null if it can.</summary>

@@ -23,12 +23,12 @@ internal sealed class PartitionKeys(string name)
 
     public static string ReplicaValue(int count, string replicaName) => string.Create(CultureInfo.InvariantCulture, $"{count} {replicaName}");
 
-    public static string OwnerValue(string replicaName, PartitionFailure? failure) =>
+    public static string OwnerValue(string replicaName, WorkFailure? failure) =>
         failure is null ? replicaName : string.Create(CultureInfo.InvariantCulture, $"{replicaName}\n{failure.Count}\n{failure.Reason}");
 
-    public static (string ReplicaName, PartitionFailure? Failure) ReadOwnerValue(KeyValue owner) =>
+    public static (string ReplicaName, WorkFailure? Failure) ReadOwnerValue(KeyValue owner) =>
         owner.LenientValueText.Split('\n', 3) is [var replicaName, var count, var reason]
-            ? (replicaName, new PartitionFailure(ReadNumber(count), reason))
+            ? (replicaName, new WorkFailure(ReadNumber(count), reason))
             : (owner.LenientValueText, null);
 
     public string ReplicaKey(long leaseId) => string.Create(CultureInfo.InvariantCulture, $"{_hashedReplicas}{leaseId:x}");
@@ -84,6 +84,3 @@ internal sealed record PartitionReplica(KeyValue Registration, int Count, string
     /// <summary>The hash of its lease ID, which is different for each set and replica. The set's name would not do: decorators rename keys.</summary>
     public ulong Hash { get; } = Partitions.Hash(KeyRange.ToUtf8(Registration.Lease.ToString("x", CultureInfo.InvariantCulture)));
 }
-
-/// <summary>How often in a row a partition's method has thrown, and its last exception.</summary>
-internal sealed record PartitionFailure(int Count, string Reason);

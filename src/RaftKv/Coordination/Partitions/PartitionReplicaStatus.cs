@@ -7,4 +7,4 @@ namespace RaftKv.Coordination;
 /// <param name="Replicas">The registered replicas, oldest first.</param>
 /// <param name="Failing">This replica's failing partitions.</param>
 internal sealed record PartitionReplicaStatus(
-    int Owned, int? Unowned, bool IsPaused, IReadOnlyList<PartitionReplica> Replicas, IReadOnlyList<(int Index, PartitionFailure Failure)> Failing);
+    int Owned, int? Unowned, bool IsPaused, IReadOnlyList<PartitionReplica> Replicas, IReadOnlyList<(int Index, WorkFailure Failure)> Failing);

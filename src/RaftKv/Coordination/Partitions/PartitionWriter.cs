@@ -37,7 +37,7 @@ internal sealed class PartitionWriter(PartitionContext context, HeldLease lease,
 
     public async Task StoreFailureAsync(PartitionRun run)
     {
-        PartitionFailure? failure = run.Failure;
+        WorkFailure? failure = run.Failure;
         Transaction put = Transaction.When(run.Entry.CreateRevisionGuard, run.Entry.KeyHasLeaseCondition)
             .Then(Operation.Put(run.Entry.Key, OwnerValue(failure), _withLease));
         await context.Store.TransactAsync(put, cancellationToken).InPlace();
@@ -61,7 +61,7 @@ internal sealed class PartitionWriter(PartitionContext context, HeldLease lease,
         return Transaction.When([Compare.CreateRevision(key).Equal(pair.CreateRevision), .. conditions]).Then(Operation.Delete(key));
     }
 
-    private byte[] OwnerValue(PartitionFailure? failure) => KeyRange.ToUtf8(PartitionKeys.OwnerValue(context.Settings.ReplicaName, failure));
+    private byte[] OwnerValue(WorkFailure? failure) => KeyRange.ToUtf8(PartitionKeys.OwnerValue(context.Settings.ReplicaName, failure));
 
     private WaitQueueEntry CreateEntry(KeyRange key, long createRevision) =>
         new(context.LeasePool, lease.CreateShare(), key.Start.ToArray(), createRevision);
