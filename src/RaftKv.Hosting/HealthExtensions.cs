@@ -20,7 +20,7 @@ public static class HealthExtensions
     /// <remarks>
     /// <c>raftkv-live</c> is unhealthy if the member has stopped, so the process needs a restart. <c>raftkv-ready</c> is unhealthy until the member
     /// is ready (<see cref="KeyValueStoreStatus.IsReady"/>) and its live settings and replicated objects have caught up. A stopped object fails that
-    /// check. It is degraded while the store rejects puts or an object has a warning.
+    /// check. It is degraded while the store rejects puts, a leader service is failing, or an object has a warning.
     /// <c>raftkv-quorum</c> contacts the leader, and is degraded while a member is unreachable
     /// (<see cref="Node.ClusterHealth"/>). Do not use it as a liveness probe, because a restart does not help. With
     /// <see cref="StoreOptionsBase.Backup"/>, the additional check <c>raftkv-backup</c> is degraded while backups fail or are overdue, or have
@@ -46,6 +46,21 @@ public static class HealthExtensions
         ReadinessHealthCheck CreateReadinessCheck(IServiceProvider provider) =>
             new(builder.GetStore(provider), provider.GetServices<SettingsCatchUpTracker>().Where(tracker => tracker.StoreKey == key),
                 [.. provider.GetServices<ObjectReadinessProbe>().Where(probe => probe.StoreKey == key)]);
+    }
+
+    /// <summary>
+    /// Adds the check <c>raftkv-leader-services</c>, with the tag <c>leader-services</c>. It is degraded while a
+    /// <see cref="LeaderBackgroundService"/> is failing on this replica. Use it with a client, which has no check <c>raftkv-ready</c>.
+    /// </summary>
+    /// <param name="checks">The application's health checks.</param>
+    /// <param name="key">The service key of the store that the services use. With a key, the name is <c>raftkv-KEY-leader-services</c>.</param>
+    public static IHealthChecksBuilder AddRaftKvLeaderServices(this IHealthChecksBuilder checks, string? key = null)
+    {
+        ArgumentNullException.ThrowIfNull(checks);
+        return checks.Add(new HealthCheckRegistration(
+            key is null ? "raftkv-leader-services" : $"raftkv-{key}-leader-services",
+            provider => new LeaderServiceHealthCheck(LeaderWorkRegistry.Of(provider.GetRequiredKeyedService<IKeyValueStore>(key))),
+            HealthStatus.Degraded, ["leader-services"]));
     }
 
     /// <summary>

@@ -1,9 +1,8 @@
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
 using RaftKv.Node.Telemetry;
-using RaftKv.Objects;
 
 namespace RaftKv.Hosting;
 
@@ -13,8 +12,8 @@ namespace RaftKv.Hosting;
 /// shutdown, and after <see cref="TimeToLive"/> if the leader crashes, is paused or loses contact with the cluster. While the cluster is unavailable,
 /// the service waits. If <see cref="LeadAsync"/> throws because the cluster is unavailable, or after its leadership has ended, the exception is
 /// logged and the replica campaigns again. If it throws because a replicated object has a fault on this replica, the replica leaves the election
-/// until the object runs again. Any other exception releases the leadership, and is then handled as in any <see cref="BackgroundService"/>. By
-/// default, the application exits with a nonzero code. The next leader may fail in the same way, so catch the failures of the services that you call.
+/// until the object runs again. After any other exception, the replica resigns, logs the exception and reports itself as degraded. It campaigns again
+/// after a delay that doubles from 1 s to 30 s. The application keeps running.
 /// A timer starts again with each leader, so for periodic work use an <see cref="IScheduledJob"/>.
 /// </remarks>
 /// <param name="store">The store that runs the election.</param>
@@ -34,9 +33,6 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     /// <summary>How long the leadership lasts after the leader crashes or loses contact with the cluster.</summary>
     /// <value>Default 10 s; 100 ms to one day. If it is too short, a failover or a process pause ends the leadership.</value>
     protected virtual TimeSpan TimeToLive => DefaultOptions.TimeToLive;
-
-    // A pause between leaderships. Without it, work that returns immediately would cause elections as fast as the cluster can write.
-    private static readonly TimeSpan DelayBetweenCampaigns = TimeSpan.FromSeconds(1);
 
     private static HoldOptions DefaultOptions { get; } = new();
 
@@ -62,63 +58,17 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     {
         TraceSuppressor.Suppress();
         BackgroundWorkGate gate = BackgroundWorkGate.Of(Store);
-        if (!gate.AllowsWork($"The leader service {GetType().Name}"))
+        string workName = $"The leader service {GetType().Name}";
+        if (!gate.AllowsWork(workName))
             return;
         byte[] replicaName = System.Text.Encoding.UTF8.GetBytes($"{Environment.MachineName}/{Environment.ProcessId}");
         HoldOptions options = new() { TimeToLive = TimeToLive, HolderName = GetType().Name };
         CrossAssemblyVersionElection election = new(IsolatedDecorator.Around(Store), ElectionName, replicaName, options);
-        while (!stoppingToken.IsCancellationRequested)
-        {
-            try
-            {
-                await foreach (Leadership leadership in election.LeadAsync(stoppingToken).ConfigureAwait(false))
-                {
-                    // Pass the leadership on. One that began before the shutdown continues, because draining requests may depend on it.
-                    if (gate.StoppingToken.IsCancellationRequested)
-                        return;
-                    if (!await TryLeadAsync(leadership, gate.Logger).ConfigureAwait(false))
-                        break;
-                }
-            }
-            catch (Exception failure) when (ObjectFaultRegistry.FindFaultCheck(failure) is { } faultPersists)
-            {
-                // Do not stop the host, because the cluster would lose this member's vote. A replica whose object is running takes over the work.
-                HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);
-                while (faultPersists() && !stoppingToken.IsCancellationRequested)
-                    await PauseAsync().ConfigureAwait(false);
-            }
-            catch (Exception failure) when (IsTransient(failure))
-            {
-                HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);
-            }
-            await PauseAsync().ConfigureAwait(false);
-        }
-
-        async Task PauseAsync() =>
-            await Task.Delay(DelayBetweenCampaigns, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
-
-    private static bool IsTransient(Exception failure) => AttemptOutcome.CausesOf(failure).Any(TransientFailureClassifier.IsTransient);
-
-    private async Task<bool> TryLeadAsync(Leadership leadership, ILogger logger)
-    {
-        // The application's code may start traces.
-        GuardedActivity.Current = null;
-        try
-        {
-            await LeadAsync(leadership, leadership.Lost).ConfigureAwait(false);
-            await Task.Delay(DelayBetweenCampaigns, TimeProvider.System, leadership.Lost).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (leadership.Lost.IsCancellationRequested)
-        {
-            // The leadership has ended. The caller campaigns again.
-        }
-        catch (Exception failure) when (!leadership.IsHeld && !IsTransient(failure) && ObjectFaultRegistry.FindFaultCheck(failure) is null)
-        {
-            // gRPC and database drivers report cancellation with their own exception types.
-            HostingLog.FailedAfterLeadership(logger, GetType().Name, failure);
-            return false;
-        }
-        return true;
+        // The host does not see the service's exceptions, so they must be logged also if the application has created the store itself.
+        if (gate.Logger is NullLogger)
+            gate = gate with { Logger = StoreEnvironment.LoggerOf(Store) };
+        LeaderServiceLoop loop = new(GetType().Name, election, LeadAsync, gate, StoreEnvironment.TimeProviderOf(Store), stoppingToken);
+        await LeaderWorkRegistry.Of(Store).RunAsync(workName, loop).ConfigureAwait(false);
+        loop.ElectionFailure?.Throw();
     }
 }

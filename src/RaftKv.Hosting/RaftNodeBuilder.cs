@@ -40,9 +40,8 @@ public sealed class RaftNodeBuilder
     /// command, and compare it in <c>Apply</c> with the term of the command's position.
     /// <para>
     /// A job that returns does not run again in that term. If it throws because the cluster is unavailable, or after its token was canceled, the
-    /// exception is logged, and the job starts again when this member leads, after at least a second. Any other exception stops the
-    /// application with a nonzero exit code. The next leader may fail in the same way, so catch the failures of the services that you call. With
-    /// <see cref="BackgroundServiceExceptionBehavior.Ignore"/>, the job runs again instead, after a delay that grows from a second to a minute.
+    /// exception is logged, and the job starts again when this member leads, after at least a second. After any other exception, the member
+    /// keeps leading, logs the exception and reports itself as degraded. The job runs again after a delay that doubles from a second to a minute.
     /// </para>
     /// <para>
     /// At shutdown, the member keeps its leadership until its jobs have ended, for up to three seconds. The setting

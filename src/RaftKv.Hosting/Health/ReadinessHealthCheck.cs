@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using RaftKv.Hosting.Running;
 using RaftKv.Hosting.Settings;
 using RaftKv.Node.Telemetry;
 
@@ -14,7 +15,7 @@ internal sealed class ReadinessHealthCheck(
         TraceSuppressor.Suppress();
         KeyValueStoreStatus status = store.Status;
         string? notReadyReason = status.NotReadyReason ?? await FindNotReadyReasonAsync(cancellationToken).ConfigureAwait(false);
-        string? warning = status.WriteRefusal
+        string? warning = status.WriteRefusal ?? LeaderWorkRegistry.Of(store).Problem
             ?? objectProbes.Select(static probe => probe.Warning).FirstOrDefault(static text => text is not null) ?? status.HistoryWarning;
         if (notReadyReason is null && warning is not null)
             return HealthCheckResult.Degraded(warning);

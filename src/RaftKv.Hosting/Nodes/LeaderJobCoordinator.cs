@@ -20,6 +20,8 @@ internal sealed class LeaderJobCoordinator(TimeProvider time, ILogger logger)
     private bool _isStopping;
     private Term _lastSuspendedTerm;
 
+    public LeaderWorkRegistry Registry { get; } = new();
+
     /// <summary>Canceled when the node begins to shut down. Its callbacks must not run the application's code.</summary>
     public CancellationToken StoppingToken => _stoppingSource.Token;
 

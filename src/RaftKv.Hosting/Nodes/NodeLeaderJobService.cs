@@ -13,11 +13,7 @@ internal sealed class NodeLeaderJobService(
     NodeMember member, Func<IServiceProvider, Term, CancellationToken, Task> job, IServiceProvider services, BackgroundWorkGate gate)
     : BackgroundService
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan RetryDelayMax = TimeSpan.FromMinutes(1);
-
-    // A failure after such a run is a new one. It is longer than the usual timeouts of the calls that a job makes.
-    private static readonly TimeSpan HealthyRunMin = TimeSpan.FromMinutes(10);
+    private const string Subject = "A leader job of the node";
 
     private TimeProvider Time => member.Options.TimeProvider;
 
@@ -25,7 +21,7 @@ internal sealed class NodeLeaderJobService(
     {
         if (DocumentGenerationDetector.IsGenerating)
             return;
-        bool isAllowed = gate.AllowsWork("A leader job of the node");
+        bool isAllowed = gate.AllowsWork(Subject);
         using CancellationTokenSource stopping =
             CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, gate.StoppingToken, member.LeaderJobs.StoppingToken);
         try
@@ -40,7 +36,7 @@ internal sealed class NodeLeaderJobService(
                     await RunWithRetriesAsync(node, leadership.Term, ended.Token, stopping.Token).ConfigureAwait(false);
                 else
                     member.LeaderJobs.ReportSuspended(leadership.Term);
-                await PauseAsync(Timeout.InfiniteTimeSpan, ended.Token).ConfigureAwait(false);
+                await Task.Delay(Timeout.InfiniteTimeSpan, Time, ended.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
@@ -53,40 +49,12 @@ internal sealed class NodeLeaderJobService(
         }
     }
 
-    private async Task RunWithRetriesAsync(RaftNode node, Term term, CancellationToken ended, CancellationToken stopping)
+    private Task RunWithRetriesAsync(RaftNode node, Term term, CancellationToken ended, CancellationToken stopping)
     {
         CancellationToken jobToken = CreateJobToken(ended);
-        for (TimeSpan delay = TimeSpan.Zero; !ended.IsCancellationRequested;)
-        {
-            long startedAt = Time.GetTimestamp();
-            try
-            {
-                await member.LeaderJobs.RunAsync(() => RunInScopeAsync(term, jobToken)).ConfigureAwait(false);
-                return;
-            }
-            catch (OperationCanceledException) when (ended.IsCancellationRequested)
-            {
-                // The leadership has ended.
-            }
-            // The status is checked too, because a request can fail before the token is canceled.
-            catch (Exception failure) when (ended.IsCancellationRequested || node.Status.TermIfLeader != term
-                || AttemptOutcome.CausesOf(failure).Any(TransientFailureClassifier.IsTransient))
-            {
-                HostingLog.LeaderJobInterrupted(gate.Logger, term, failure);
-                await PauseAsync(RetryDelay, stopping).ConfigureAwait(false);
-            }
-            // The member keeps leading, so no other replica would run the job.
-            catch (Exception failure) when (!gate.FailureStopsHost)
-            {
-                delay = Time.GetElapsedTime(startedAt) >= HealthyRunMin
-                    ? RetryDelay
-                    : TimeSpan.FromTicks(Math.Clamp(2 * delay.Ticks, RetryDelay.Ticks, RetryDelayMax.Ticks));
-                HostingLog.LeaderJobFailed(gate.Logger, term, delay.TotalSeconds, failure);
-                await PauseAsync(delay, ended).ConfigureAwait(false);
-            }
-            if (node.Status.TermIfLeader != term)
-                return;
-        }
+        LeaderJobLoop loop =
+            new(node, term, () => member.LeaderJobs.RunAsync(() => RunInScopeAsync(term, jobToken)), gate.Logger, Time, ended, stopping);
+        return member.LeaderJobs.Registry.RunAsync(Subject, loop);
     }
 
     private async Task RunInScopeAsync(Term term, CancellationToken token)
@@ -105,7 +73,4 @@ internal sealed class NodeLeaderJobService(
             .RunApplicationCode(ApplicationCodeKind.Continuation, () => UnhandledErrorReporter.RunEach(source.Cancel)));
         return source.Token;
     }
-
-    private async Task PauseAsync(TimeSpan duration, CancellationToken token) =>
-        await Task.Delay(duration, Time, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 }

@@ -17,23 +17,15 @@ internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, Canc
 {
     private const string SuspendSettingName = nameof(RaftKvOptions.SuspendBackgroundWork);
 
-    /// <summary>Whether the host stops if a background service throws. False if the host is unknown.</summary>
-    public bool FailureStopsHost { get; private init; }
-
     /// <exception cref="RaftKvException">The setting is invalid.</exception>
     public static BackgroundWorkGate Of(IServiceProvider provider, string? storeKey)
     {
         ValidateConfiguration(provider);
-        IHostApplicationLifetime? lifetime = provider.GetService<IHostApplicationLifetime>();
         return new(
             IsSuspendedInConfiguration(provider) || provider.GetService<IOptionsMonitor<RaftKvOptions>>() is { } options
                 && provider.GetKeyedService<KeyValueStore>(storeKey) is not null && options.Get(storeKey).SuspendBackgroundWork,
             new GuardedLogger<KeyValueStore>(provider),
-            lifetime?.ApplicationStopping ?? default)
-        {
-            FailureStopsHost = lifetime is not null && provider.GetService<IOptions<HostOptions>>()?.Value.BackgroundServiceExceptionBehavior
-                == BackgroundServiceExceptionBehavior.StopHost,
-        };
+            provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default);
     }
 
     /// <summary>Returns the gate for a service that receives only the store. No setting applies if the application created the store.</summary>

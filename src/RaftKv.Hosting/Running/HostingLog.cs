@@ -41,6 +41,9 @@ internal static partial class HostingLog
     [LoggerMessage(356, LogLevel.Warning, "{Service} threw an exception after its leadership had ended. That does not stop the application")]
     public static partial void FailedAfterLeadership(ILogger logger, string service, Exception failure);
 
+    [LoggerMessage(359, LogLevel.Error, "{Service} has failed and resigned. This replica campaigns again in {Seconds} s")]
+    public static partial void LeaderServiceFailed(ILogger logger, string service, double seconds, Exception failure);
+
     [LoggerMessage(357, LogLevel.Warning, "The live settings are no longer updated, and the last known values stay in effect: {Reason}")]
     public static partial void SettingsEnded(ILogger logger, string reason);
 

@@ -129,13 +129,13 @@ public sealed class LeaderServiceTests
     }
 
     [Fact]
-    public async Task A_permanent_error_in_the_work_faults_the_service()
+    public async Task A_permanent_error_in_the_election_faults_the_service()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder);
         Interposed store = new(host.Store)
         {
-            Before = static call => call == "Get" ? Task.FromException(Failure(RaftKvError.AccessDenied)) : Task.CompletedTask,
+            Before = static call => call == "Grant" ? Task.FromException(Failure(RaftKvError.AccessDenied)) : Task.CompletedTask,
         };
         using Job job = new(store, []);
 

@@ -12,7 +12,7 @@ public sealed class ExitCodeTests
     [InlineData("job")]
     [InlineData("Apply")]
     [InlineData(null)]
-    public async Task The_exit_code_is_nonzero_exactly_after_a_failure(string? failure)
+    public async Task The_exit_code_is_nonzero_exactly_after_a_failure_of_the_member(string? failure)
     {
         using TemporaryFolder folder = new();
 
@@ -20,7 +20,7 @@ public sealed class ExitCodeTests
             new ProcessStartInfo("dotnet") { WorkingDirectory = folder.Path }, [Application, "--environment=Development", $"--Failure={failure}"]);
 
         Assert.Contains(failure is null ? "shutting down" : $"The {failure} has failed.", output, StringComparison.Ordinal);
-        Assert.True(failure is null ? exitCode == 0 : exitCode != 0, $"Exit code {exitCode}:\n{output}");
+        Assert.True(failure == "Apply" ? exitCode != 0 : exitCode == 0, $"Exit code {exitCode}:\n{output}");
     }
 
     [Fact]

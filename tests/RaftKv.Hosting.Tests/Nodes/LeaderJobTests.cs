@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 using RaftKv.Node;
@@ -21,7 +20,7 @@ public sealed class LeaderJobTests : IDisposable
     public void Dispose() => _log.Dispose();
 
     [Fact]
-    public async Task An_ignored_failure_is_retried_after_a_delay_that_grows_to_a_minute_and_resets_after_a_long_run()
+    public async Task A_failure_is_retried_after_a_delay_that_grows_to_a_minute_and_resets_after_a_long_run()
     {
         int[] delays = [1, 2, 4, 8, 16, 32, 60, 60, 1];
         FakeTimeProvider time = new();
@@ -34,8 +33,7 @@ public sealed class LeaderJobTests : IDisposable
                 if (starts.Count == delays.Length)
                     time.Advance(TimeSpan.FromMinutes(11));
                 return starts.Count > delays.Length ? Task.CompletedTask : throw new HttpRequestException("The service is down.");
-            })
-            .Services.Configure<HostOptions>(static host => host.BackgroundServiceExceptionBehavior = BackgroundServiceExceptionBehavior.Ignore));
+            }));
         await host.Host.StartAsync();
         await host.Host.GetTally().GetNodeAsync();
 

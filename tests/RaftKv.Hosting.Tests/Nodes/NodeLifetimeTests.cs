@@ -124,21 +124,21 @@ public sealed class NodeLifetimeTests : IDisposable
 
     [Long]
     [Fact]
-    public async Task A_leader_job_starts_again_after_an_outage_and_stops_the_application_with_another_exception()
+    public async Task A_leader_job_starts_again_after_an_outage_and_only_another_exception_counts_as_its_failure()
     {
         int runs = 0;
-        TestHost host = Build(node => node.AddLeaderJob((_, _, _) => Task.FromException(++runs == 1
-            ? new RaftKvException("outage", WriteOutcome.Unknown) { Error = RaftKvError.Timeout }
-            : new FormatException("bug"))));
-        await using IAsyncDisposable application = (IAsyncDisposable)host.Host;
+        await using TestHost host = Build(node => node.AddLeaderJob((_, _, _) => Interlocked.Increment(ref runs) switch
+        {
+            1 => Task.FromException(new RaftKvException("outage", WriteOutcome.Unknown) { Error = RaftKvError.Timeout }),
+            2 => Task.FromException(new FormatException("bug")),
+            _ => Task.CompletedTask,
+        }));
         await host.Host.StartAsync();
 
-        CancellationToken stopping = host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
-        await Until.True(() => stopping.IsCancellationRequested, "the application stops");
+        await Until.True(() => Volatile.Read(ref runs) == 3, "the job has run again twice");
+        await host.Host.WaitUntilHealthyAsync("ready");
 
-        Assert.Equal(2, runs);
-        Assert.Single(host.Log.Warnings, static warning => warning.EventId == 423);
-        await Assert.ThrowsAsync<FormatException>(() => host.Host.StopAsync());
+        Assert.Equal([423, 424], host.Log.Warnings.Select(static warning => warning.EventId).Where(static id => id is 423 or 424));
     }
 
     [Fact]

@@ -75,7 +75,9 @@ internal abstract class SupervisedLoop(TimeProvider clock, TimeSpan pauseMax, Ti
     /// <summary>Logs a failure.</summary>
     protected abstract void OnFailed(Exception failure, TimeSpan pause);
 
-    protected abstract void OnFailureChanged();
+    protected virtual void OnFailureChanged()
+    {
+    }
 
     private async Task InvokeAsync(ExecutionContext? callerContext, TaskCompletionSource<CallResult> ended)
     {
