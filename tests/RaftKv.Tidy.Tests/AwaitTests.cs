@@ -14,7 +14,7 @@ public sealed class AwaitTests
         // These call the application's functions, JSON converters, event handlers or streams.
         "OptimisticTransactionRunner", "OptimisticTransaction.GetAsync", "UpdatePipeline", "WatchedRangeCache", "LeaderChangedDispatcher",
         "StoreSnapshotCopy", "JsonExtensions", "RangeLoad",
-        "KeyValueStore.BackupAsync", "SupervisedLoop.InvokeAsync", "PartitionRun.CallAsync",
+        "KeyValueStore.BackupAsync", "SupervisedLoop.InvokeAsync", "PartitionRun.CallAsync", "BlockingMethodRunner",
 
         // These read the history for watches, which must not delay the apply thread.
         "RevisionSignal", "ChangeFeed", "WatchHub", "WatchSet",

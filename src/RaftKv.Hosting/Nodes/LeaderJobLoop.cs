@@ -33,7 +33,7 @@ internal sealed class LeaderJobLoop(
         {
             // A busy thread pool may get here after the leadership has ended.
             ended.ThrowIfCancellationRequested();
-            await runJob().ConfigureAwait(false);
+            await BlockingMethodRunner.RunAsync(Clock, runJob).ConfigureAwait(false);
             return NextStep.Stop;
         }
         catch (OperationCanceledException) when (ended.IsCancellationRequested)

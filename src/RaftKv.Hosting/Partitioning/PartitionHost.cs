@@ -55,7 +55,7 @@ internal sealed class PartitionHost
         {
             WorkId = partition.Index.ToString(CultureInfo.InvariantCulture),
             Hold = partition.WaitEntry,
-            Call = _ => _work(partition, lostToken),
+            Call = _ => BlockingMethodRunner.RunAsync(Runner.Context.Clock, () => _work(partition, lostToken)),
             // A partition has no completion to store.
             Writes = new CompletionTransactionBuilder(),
             TryComplete = static _ => Task.FromResult(true),

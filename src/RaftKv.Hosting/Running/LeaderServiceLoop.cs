@@ -66,7 +66,7 @@ internal sealed class LeaderServiceLoop(
         GuardedActivity.Current = null;
         try
         {
-            await lead(leadership, leadership.Lost).ConfigureAwait(false);
+            await BlockingMethodRunner.RunAsync(Clock, () => lead(leadership, leadership.Lost)).ConfigureAwait(false);
             // Without this pause, work that returns immediately would cause elections as fast as the cluster can write.
             await Task.Delay(PauseMin, Clock, leadership.Lost).ConfigureAwait(false);
         }

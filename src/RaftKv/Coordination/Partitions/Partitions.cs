@@ -43,8 +43,9 @@ public sealed class Partitions
     /// <param name="name">The name, the same on all instances.</param>
     /// <param name="count">The number of partitions, from 1 to <see cref="CountMax"/>.</param>
     /// <param name="work">
-    /// Runs on the thread pool. Its token is <see cref="Hold.Lost"/>, which is also canceled when the partition should move. The partition moves when
-    /// the method has ended. If it returns earlier, it is called again after a second. If it throws, the delay doubles up to 30 s.
+    /// Has a thread of its own until its first await. Its token is <see cref="Hold.Lost"/>, which is also canceled when the partition should move.
+    /// The partition moves when the method has ended. If it returns earlier, it is called again after a second. If it throws, the delay doubles up
+    /// to 30 s.
     /// </param>
     /// <param name="options">How long the partitions of a crashed instance wait for their next owners.</param>
     /// <param name="stopping">Cancels all methods. The call returns without an exception when they have ended.</param>
@@ -64,7 +65,10 @@ public sealed class Partitions
         HoldOptions holdOptions = options ?? HoldOptions.Default;
         Validate(count, holdOptions);
         PartitionSettings settings = new(name, new PartitionKeys(name), count, holdOptions.TimeToLive);
-        await CreateRunner(settings, work, StoreEnvironment.LoggerOf(_leasePool.Store)).RunAsync(stopping).InPlace();
+        await CreateRunner(settings, CallAsync, StoreEnvironment.LoggerOf(_leasePool.Store)).RunAsync(stopping).InPlace();
+
+        Task CallAsync(PartitionOwnership partition, CancellationToken lost) =>
+            BlockingMethodRunner.RunAsync(_leasePool.TimeProvider, () => work(partition, lost));
     }
 
     internal static ulong Hash(ReadOnlySpan<byte> bytes)
