@@ -3,6 +3,7 @@ using RaftKv.Calls;
 using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Housekeeping;
@@ -23,6 +24,8 @@ internal sealed class SnapshotSpaceMonitor(IRaftNode node, KeyValueStateMachine 
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RetryDelayMax = TimeSpan.FromMinutes(10);
 
+    private readonly Backoff _backoff = new(PollInterval, RetryDelayMax);
+
     // The store that was in use at the last failure. A transfer that succeeds replaces it.
     private MvccStore? _storeAtFailure;
     private TimeSpan _retryDelay;
@@ -33,7 +36,9 @@ internal sealed class SnapshotSpaceMonitor(IRaftNode node, KeyValueStateMachine 
         long? freeBytes = machine.StoreFile.Directory.MeasureFreeBytes();
         bool isFirstFailure = _storeAtFailure != machine.Store;
         _storeAtFailure = machine.Store;
-        _retryDelay = isFirstFailure ? PollInterval : TimeSpan.FromTicks(Math.Min(2 * _retryDelay.Ticks, RetryDelayMax.Ticks));
+        if (isFirstFailure)
+            _backoff.Reset();
+        _retryDelay = _backoff.NextDelay();
         machine.Snapshots.IsWaitingForSnapshotSpace = true;
         _ = WaitForRoomAsync(freeBytes, isFirstFailure);
     }
