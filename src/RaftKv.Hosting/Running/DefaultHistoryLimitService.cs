@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using RaftKv.Coordination;
 using RaftKv.Node.Telemetry;
 
 namespace RaftKv.Hosting.Running;
@@ -10,8 +11,6 @@ namespace RaftKv.Hosting.Running;
 /// </summary>
 internal sealed class DefaultHistoryLimitService(KeyValueStore? store) : BackgroundService
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
-
     /// <summary>
     /// Adds the service for a store. It is safe for several integrations to call this, because each instance writes the same record.
     /// </summary>
@@ -35,7 +34,7 @@ internal sealed class DefaultHistoryLimitService(KeyValueStore? store) : Backgro
             catch (RaftKvException)
             {
                 // Retry without logging. The store itself reports why it is unavailable, and warns if its history stays unbounded.
-                await Task.Delay(RetryDelay, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await CoordinationRules.DelayRetryAsync(store.TimeProvider, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

@@ -16,7 +16,6 @@ internal sealed class LiveSettingsWatcher(
     IConfiguration? configuration, StoreConfigurationProvider configurationProvider, CancellationToken appStarted)
     : BackgroundService
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan StartupWaitMax = TimeSpan.FromSeconds(5);
 
     private readonly KeyRange _watchedRange = KeyRange.Prefix(prefix);
@@ -54,6 +53,9 @@ internal sealed class LiveSettingsWatcher(
         }
     }
 
+    private Task DelayRetryAsync(CancellationToken stoppingToken) =>
+        CoordinationRules.DelayRetryAsync(StoreEnvironment.TimeProviderOf(store), stoppingToken);
+
     // A member that is still catching up receives old changes through its watch, as if they were new.
     private async Task FindStartRevisionAsync(CancellationToken stoppingToken)
     {
@@ -75,7 +77,7 @@ internal sealed class LiveSettingsWatcher(
             catch (Exception failure) when (TransientFailureClassifier.IsRequestFailure(failure))
             {
                 // The member itself reports that it has no quorum.
-                await Task.Delay(RetryDelay, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await DelayRetryAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -129,7 +131,7 @@ internal sealed class LiveSettingsWatcher(
             {
                 if (!_startupGrace.Excuses(failure))
                     HostingLog.SettingsUnread(logger, failure.Message);
-                await Task.Delay(RetryDelay, TimeProvider.System, stoppingToken).ConfigureAwait(false);
+                await DelayRetryAsync(stoppingToken).ConfigureAwait(false);
             }
         }
     }
