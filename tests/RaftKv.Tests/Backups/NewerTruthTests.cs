@@ -246,7 +246,10 @@ public sealed class NewerTruthTests
     private static async Task<string> CopyAndContinueAsync(Site site, string kind)
     {
         (string directory, string copy) = (site.NewDirectory(), site.NewDirectory());
-        await WriteAndStopAsync(await site.OpenAsync(kind == "never saved" ? null : site.Backup, directory: directory), "older");
+        KeyValueStore first = await site.OpenAsync(kind == "never saved" ? null : site.Backup, directory: directory);
+        // A cluster gets its identity just after its first election. A copy from before that gets another one, so no backup is its own.
+        await Until.True(() => first.Status.NodeStatus!.Raft.Configuration.Identity != 0, "the cluster has an identity");
+        await WriteAndStopAsync(first, "older");
         Site.CopyDirectory(directory, copy);
         await WriteAndStopAsync(
             await (kind == "restored since" ? site.RestoreAsync(site.Newest, site.Backup) : site.OpenAsync(site.Backup, directory: directory)),
