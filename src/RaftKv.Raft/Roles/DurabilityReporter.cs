@@ -18,6 +18,11 @@ internal sealed class DurabilityReporter(Protocol protocol, LogReplicator replic
     private LogIndex _lastIndexAtHeartbeat;
     private LogIndex _overdueIndex;
 
+    // The same for heartbeat rounds. Over a long link only a lone write would otherwise be reported, so that any load would double the latency, and
+    // admission control would take that for a queue.
+    private long _roundAtHeartbeat;
+    private long _overdueRound;
+
     // A change may remove a report's receiver, or replace its disk. No response then shows what the receiver has committed.
     private LogIndex _reportedBeforeLastChange;
 
@@ -44,10 +49,13 @@ internal sealed class DurabilityReporter(Protocol protocol, LogReplicator replic
             peer.ForwardedIndex = index;
     }
 
-    public void OnHeartbeatInterval()
+    /// <param name="round">The last heartbeat round that has started.</param>
+    public void OnHeartbeatInterval(long round)
     {
-        if (IsEnabled)
-            (_overdueIndex, _lastIndexAtHeartbeat) = (_lastIndexAtHeartbeat, protocol.Log.LastIndex);
+        if (!IsEnabled)
+            return;
+        (_overdueIndex, _lastIndexAtHeartbeat) = (_lastIndexAtHeartbeat, protocol.Log.LastIndex);
+        (_overdueRound, _roundAtHeartbeat) = (_roundAtHeartbeat, round);
     }
 
     public void OnConfigurationChanged() => _reportedBeforeLastChange = protocol.ReportedIndex;
@@ -109,7 +117,8 @@ internal sealed class DurabilityReporter(Protocol protocol, LogReplicator replic
     // Reads wait for reported entries, so either follower must be able to commit them soon if the other one fails. A follower that has the
     // configuration also supports its format, and ignores the votes of a voter that loses its disk.
     private bool KeepsUp(PeerProgress follower, LogIndex configurationIndex) =>
-        follower.State == PeerState.Replicate && follower.MatchIndex >= LogIndex.Max(_overdueIndex, configurationIndex);
+        follower.State == PeerState.Replicate && follower.MatchIndex >= LogIndex.Max(_overdueIndex, configurationIndex)
+        && follower.AcknowledgedHeartbeatRound >= _overdueRound;
 
     private void Report(PeerProgress receiver, LogIndex index, LeaderReadRequest read)
     {

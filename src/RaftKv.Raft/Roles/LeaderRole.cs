@@ -109,7 +109,7 @@ internal sealed class LeaderRole : RaftRoleBase
         if (++_ticksSinceHeartbeat < Protocol.Options.HeartbeatTicks)
             return;
         _ticksSinceHeartbeat = 0;
-        _reporter.OnHeartbeatInterval();
+        _reporter.OnHeartbeatInterval(_readCoordinator.HeartbeatRound);
         _replicator.ProbeStalledPeers();
         if (MayQuiesce())
             QuiesceGroup();

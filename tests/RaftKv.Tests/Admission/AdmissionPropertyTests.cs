@@ -44,13 +44,13 @@ public sealed class AdmissionPropertyTests
         AssertNeitherRefusedNorSlowed(
             new GeneratedLoad(writer, [writer], ValueBytes: 1000, PerSecond: 150, BurstCount: 0, change, LowSeconds: 0.008, highSeconds, Seed: 2));
 
-    // These seeds are rare among the generated loads: a call takes 1.5 to 2.3 s without admission.
+    // These seeds are rare among the generated loads: a call takes 1.5 to 2.3 s without admission. They were found with two round trips a write.
     [Long]
     [Theory]
     [InlineData(GeneratedLoad.DistantMembers, 7182), InlineData(GeneratedLoad.DistantMembers, 8068), InlineData(GeneratedLoad.DistantMembers, 8116)]
     [InlineData("client", 8337), InlineData("store", 7119), InlineData("object", 8156), InlineData("object", 8290)]
     public void A_load_whose_calls_take_nearly_half_the_timeout_is_neither_refused_nor_slowed(string writer, ulong seed) =>
-        AssertNeitherRefusedNorSlowed(GeneratedLoad.Draw(writer, new SplittableRandom(seed)));
+        AssertNeitherRefusedNorSlowed(GeneratedLoad.Draw(writer, new SplittableRandom(seed)) with { CommitsOnFollowers = false });
 
     // The window from before the rise holds only half of what this rate needs afterward.
     [Long]
@@ -140,29 +140,30 @@ public sealed class AdmissionPropertyTests
     [InlineData(370_000, 6000, 2, false), InlineData(320_000, 6000, 4, false)]
     public void Three_floods_on_narrow_links_leave_no_outcome_unknown(int bytesPerSecond, int valueBytes, double excess, bool hasUrgentConnections)
     {
-        AdmissionWorld world = new(members: 3);
+        AdmissionWorld world = new(members: 3, commitsOnFollowers: hasUrgentConnections);
         if (!hasUrgentConnections)
             world.BreakUrgentConnections();
-        byte[] value = new byte[valueBytes];
-        new Random(1).NextBytes(value);
-        double perSecond = excess * bytesPerSecond / valueBytes;
-        world.SetLinkBytesPerSecond(bytesPerSecond);
-        world.Repeat(perSecond / 10, until: 3, Put);
-        world.At(3, () => world.Repeat(perSecond, until: 20, Put));
-        world.Run();
 
-        Assert.Equal(0, world.Calls.Count(static call => call.Failure is { Outcome: WriteOutcome.Unknown }));
-        Assert.Contains(world.Calls, static call => call is { StartedAt: > 15, HasSucceeded: true });
+        Assert.Equal(0, FloodAndCountUnknown(world, bytesPerSecond, valueBytes, excess));
+    }
 
-        void Put(int number) => world.Track(world.AllStores[number % 3].PutAsync($"{number}", value));
+    // A follower's first writes do not wait for its acknowledgements, so they hide the queue on its uplink, and its window grows further.
+    [Long]
+    [Theory, InlineData(370_000, 6000, 2), InlineData(320_000, 6000, 4)]
+    public void Three_floods_without_urgent_connections_leave_few_outcomes_unknown(int bytesPerSecond, int valueBytes, double excess)
+    {
+        AdmissionWorld world = new(members: 3);
+        world.BreakUrgentConnections();
+
+        Assert.InRange(FloodAndCountUnknown(world, bytesPerSecond, valueBytes, excess), 0, world.Calls.Count / 100);
     }
 
     // The writes that were in flight need more than a timeout. Until they have drained, each further write only adds an unknown outcome.
     [Long]
-    [Theory, InlineData(5, 12), InlineData(6, 28), InlineData(7, 32), InlineData(10, 24)]
-    public void Writes_succeed_again_after_the_links_have_narrowed_far_below_a_steady_load(int excess, double recoveredAt)
+    [Theory, InlineData(5, 12, true), InlineData(6, 28, true), InlineData(7, 32, true), InlineData(10, 24, false), InlineData(10, 24, true)]
+    public void Writes_succeed_again_after_the_links_have_narrowed_far_below_a_steady_load(int excess, double recoveredAt, bool commitsOnFollowers)
     {
-        AdmissionWorld world = new(members: 3);
+        AdmissionWorld world = new(members: 3, commitsOnFollowers: commitsOnFollowers);
         byte[] value = new byte[4000];
         new Random(1).NextBytes(value);
         world.Repeat(75, until: 48, number => world.Track(world.AllStores[number % 3].PutAsync($"{number}", value)));
@@ -178,7 +179,7 @@ public sealed class AdmissionPropertyTests
     [Theory, InlineData(0.15), InlineData(0.2)]
     public void An_object_that_its_latency_overloads_keeps_sending_many_commands_in_a_batch(double delaySeconds)
     {
-        AdmissionWorld world = new(members: 3, usesFollower: true);
+        AdmissionWorld world = new(members: 3, usesFollower: true, commitsOnFollowers: false);
         world.Track(world.Object.ExecuteAsync(new CommandLog.Append(0)));
         world.Run();
         world.SetLinkDelaySeconds(delaySeconds);
@@ -303,6 +304,22 @@ public sealed class AdmissionPropertyTests
         limited.AssertAllSucceeded($"{load}");
         double ratio = limited.MedianSeconds(load.SettledAt) / unlimited.MedianSeconds(load.SettledAt);
         Assert.True(ratio <= 1.5, $"The median is {ratio:0.00} times as long. {load}");
+    }
+
+    private static int FloodAndCountUnknown(AdmissionWorld world, int bytesPerSecond, int valueBytes, double excess)
+    {
+        byte[] value = new byte[valueBytes];
+        new Random(1).NextBytes(value);
+        double perSecond = excess * bytesPerSecond / valueBytes;
+        world.SetLinkBytesPerSecond(bytesPerSecond);
+        world.Repeat(perSecond / 10, until: 3, Put);
+        world.At(3, () => world.Repeat(perSecond, until: 20, Put));
+        world.Run();
+
+        Assert.Contains(world.Calls, static call => call is { StartedAt: > 15, HasSucceeded: true });
+        return world.Calls.Count(static call => call.Failure is { Outcome: WriteOutcome.Unknown });
+
+        void Put(int number) => world.Track(world.AllStores[number % 3].PutAsync($"{number}", value));
     }
 
     private static AdmissionWorld RunThroughStall(string writer, double perSecond, double until, double stallEndsAt)

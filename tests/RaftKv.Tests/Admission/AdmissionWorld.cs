@@ -25,10 +25,10 @@ internal sealed class AdmissionWorld
     private readonly long _startMicros;
     private int _pendingCount;
 
-    public AdmissionWorld(int members = 1, bool hasAdmission = true, bool usesFollower = false, ulong seed = 1)
+    public AdmissionWorld(int members = 1, bool hasAdmission = true, bool usesFollower = false, ulong seed = 1, bool commitsOnFollowers = true)
     {
         _hasAdmission = hasAdmission;
-        LogFormat newest = new(4, MachineFormat.Newest);
+        LogFormat newest = new(commitsOnFollowers ? 4 : 3, MachineFormat.Newest);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = seed,

@@ -18,6 +18,8 @@ internal sealed record GeneratedLoad(
     private static readonly string[] StoreKinds = ["put", "expiring put", "transaction", "enqueue", "deletion"];
     private static readonly PutOptions Expiring = new() { TimeToLive = TimeSpan.FromHours(1) };
 
+    public bool CommitsOnFollowers { get; init; } = true;
+
     /// <summary>One timeout after the last change.</summary>
     public double SettledAt => ChangeAt + (Change == "ramp" ? RampSeconds : 0) + AdmissionWorld.TimeoutSeconds;
 
@@ -49,7 +51,7 @@ internal sealed record GeneratedLoad(
     public AdmissionWorld Run(bool hasAdmission)
     {
         int members = Seed % 3 == 0 || Writer is "members" or DistantMembers ? 3 : 1;
-        AdmissionWorld world = new(members, hasAdmission, usesFollower: Seed % 3 == 0 && Seed % 5 < 3);
+        AdmissionWorld world = new(members, hasAdmission, usesFollower: Seed % 3 == 0 && Seed % 5 < 3, commitsOnFollowers: CommitsOnFollowers);
         SplittableRandom jitter = new(Seed);
         byte[] value = new byte[ValueBytes];
         world.Repeat(5, SettledAt + 2, step =>
