@@ -39,21 +39,24 @@ internal static class InitialConfigurationFactory
     }
 
     /// <summary>
-    /// Returns the configuration of a group that starts from existing state. If it continues another system's log, the newest format is active
-    /// immediately, because all members were prepared by a build that supports such a migration.
+    /// Returns the configuration of a group that starts from existing state. If it continues another system's log, the newest machine format is
+    /// active immediately, because all members were prepared by a build that supports such a migration. The library's format is the same in all
+    /// such builds, and is raised later like that of any group.
     /// </summary>
     public static Configuration Create(FoundedGroup group, RaftNodeOptions options)
     {
         NodeId[] members = ResolveMembers(group.Group, group.Members, options, options.Members.ContainsKey);
         Configuration allVotersConfiguration = Create(members, options, options.Members.GetValueOrDefault);
         LogFormat firstFormat = options.SupportedLogFormats.Min with { Machine = group.MachineFormat ?? options.SupportedLogFormats.Min.Machine };
+        LogFormat newestFormat = options.SupportedLogFormats.Max;
+        LogFormat migrationFormat = newestFormat with { Library = Math.Min(newestFormat.Library, ConfigurationCodec.IdentityFormat) };
         return group.Follows is null && group.Learners.Count == 0 && group.MachineFormat is null
             ? allVotersConfiguration
             : new Configuration(
                 [.. members.Except(group.Learners)],
                 learners: [.. group.Learners],
                 addresses: allVotersConfiguration.Addresses,
-                format: group.Follows is null ? firstFormat : options.SupportedLogFormats.Max);
+                format: group.Follows is null ? firstFormat : migrationFormat);
     }
 
     /// <summary>Returns a configuration of the given members with their addresses.</summary>
