@@ -62,7 +62,7 @@ public sealed class MutantTests
     private static Func<string?>? Draw(Mutant mutant, ulong seed) =>
         mutant.Name.StartsWith("SlowLeader", StringComparison.Ordinal) ? () => SlowLeaderStory.Run(seed)
         : mutant.Name.StartsWith("WitnessData", StringComparison.Ordinal) ? () => WitnessDataStory.Run(seed)
-        : mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? () => RunSchedule(mutant, seed)
+        : mutant.Project == "RaftKv.Raft" && !NeedsSimulator(mutant) ? () => RunSchedule(mutant, seed)
         : mutant.Project == "RaftKv.Etcd" ? () => RunDeadlines(seed)
         : mutant.Name.StartsWith("OnlyCopy", StringComparison.Ordinal) ? () => DamagedHistoryStory.Run(seed, Node.MemberKind.Learner)
         : mutant.Name.StartsWith("Attestation", StringComparison.Ordinal) ? () => ExpensiveHistoryStory.Run(seed)
@@ -82,6 +82,9 @@ public sealed class MutantTests
         : mutant.Name.StartsWith("LocalStore", StringComparison.Ordinal) ? () => LocalStoreStory.Run(seed)
         : ScenarioOf(mutant, seed) is { } scenario ? () => StoreSimulation.Runner.Run(scenario).Failure
         : null;
+
+    private static bool NeedsSimulator(Mutant mutant) =>
+        mutant.Name.StartsWith("Progress", StringComparison.Ordinal) || mutant.Name.StartsWith("Reported", StringComparison.Ordinal);
 
     // To save time, the mutant of a workload skips the seeds without that workload, and the others run only the key-value workload.
     private static Scenario? ScenarioOf(Mutant mutant, ulong seed)
