@@ -218,12 +218,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     /// <inheritdoc/>
     public async ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
-        if (CleanupTransactionSender.Applies(transaction))
-            return await CleanupTransactionSender.SendAsync(this, transaction, cancellationToken).ConfigureAwait(false);
-        if (transaction is { MayNeedPacking: true })
-            return await PackingTransactionSender.SendAsync(this, transaction, cancellationToken).ConfigureAwait(false);
-        if (transaction is { OptionalPutDepth: > 0 })
-            return await OptionalPutSender.SendAsync(this, transaction, cancellationToken).ConfigureAwait(false);
+        if (SpecialTransactionSender.Applies(transaction))
+            return await SpecialTransactionSender.SendAsync(this, transaction, cancellationToken).ConfigureAwait(false);
         TxnRequest request = EtcdRequestMapper.ToTxnRequest(transaction);
         if (transaction is { Compares: [var firstCompare, ..], Success.Count: 0, Failure.Count: 0 })
         {

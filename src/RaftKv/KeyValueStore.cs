@@ -385,9 +385,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default) =>
         transaction is null or { IsReadOnly: true }
             ? ReadAsync(transaction!, serializable: false, cancellationToken)
-            : CleanupTransactionSender.Applies(transaction) ? CleanupTransactionSender.SendAsync(this, transaction, cancellationToken)
-            : transaction.MayNeedPacking ? PackingTransactionSender.SendAsync(this, transaction, cancellationToken)
-            : transaction.OptionalPutDepth > 0 ? OptionalPutSender.SendAsync(this, transaction, cancellationToken)
+            : SpecialTransactionSender.Applies(transaction) ? SpecialTransactionSender.SendAsync(this, transaction, cancellationToken)
             : ProposeTransactionAsync(Operation.Nested(transaction), cancellationToken);
 
     /// <summary>

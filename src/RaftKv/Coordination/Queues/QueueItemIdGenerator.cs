@@ -1,5 +1,3 @@
-using RaftKv.Transactions;
-
 namespace RaftKv.Coordination;
 
 /// <summary>Creates item IDs. Those with the same revision sort in the order of the calls.</summary>

@@ -85,10 +85,11 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         TimeSpan delay = dueTime?.Date - context.Now is { Ticks: > 0 } untilDue ? untilDue : dueTime?.Delay ?? TimeSpan.Zero;
         QueueKeyLayout.ValidateDelay(delay);
         cancellationToken.ThrowIfCancellationRequested();
-        if (transaction?.ItemSequence is not { } sequence)
+        if (transaction?.FeatureState is not EnqueueSequence sequence)
         {
             sequence = context.IdGenerator.SequenceOf(transaction?.SnapshotRevision ?? await ReadRevisionAsync(cancellationToken).InPlace());
-            sequence = transaction?.KeepFirstItemSequence(sequence) ?? sequence;
+            // With one sequence for the whole transaction, its items' keys sort in call order.
+            sequence = transaction?.KeepFirstFeatureState(sequence) ?? sequence;
         }
         DateTimeOffset now = context.Now;
         // A date is rounded up to a whole millisecond.
