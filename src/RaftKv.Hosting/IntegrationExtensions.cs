@@ -97,7 +97,7 @@ public static class IntegrationExtensions
             ILogger logger = new GuardedLogger<KeyValueStore>(provider);
             IKeyValueStore store = builder.GetStoreOrClient(provider);
             SettingsProblemReporter reporter = GetReporter(provider);
-            StoreEnvironment.EmbeddedStoreOf(store)?.Diagnostics.AddRefusedSettings(() => reporter.RefusedKeys);
+            StoreContext.Of(store).Diagnostics?.AddRefusedSettings(() => reporter.RefusedKeys);
             OptionsBindingValidator validator = new(builder.Services, provider, configurationProvider, logger);
             ValidatingSettingsPublisher publisher = new(configurationProvider, validator, reporter, logger);
             CancellationToken applicationStarted = provider.GetService<IHostApplicationLifetime>()?.ApplicationStarted
@@ -151,7 +151,7 @@ public static class IntegrationExtensions
 
     // On its own port, a member responds on dedicated threads.
     private static bool NeedsThreadPool(RaftKvBuilder builder, IServiceProvider provider) =>
-        StoreEnvironment.UnwrapDecorators(builder.GetStoreOrClient(provider)) is IRemoteStore
+        StoreContext.Of(builder.GetStoreOrClient(provider)).IsClient
         || provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(builder.Key ?? Options.DefaultName).Connections
             is HttpConnectionProvider;
 

@@ -332,7 +332,7 @@ public sealed class OptimisticTransaction
         RangeOptions snapshotOptions = new()
         {
             Revision = await revisionTask.InPlace(),
-            Serializable = StoreEnvironment.IsEmbedded(_store),
+            Serializable = StoreContext.Of(_store).IsEmbedded,
             KeysOnly = keysOnly,
             Limit = limit,
         };

@@ -31,5 +31,5 @@ internal sealed class QueueItemIdGenerator(IKeyValueStore store)
     /// <param name="sequence">The result of <see cref="SequenceOf"/>.</param>
     /// <param name="dueAt">When the item was first due.</param>
     public string NextId(EnqueueSequence sequence, DateTimeOffset? dueAt) =>
-        QueueItemIdCodec.Create(sequence.NextPosition(StoreEnvironment.NextRandom(store)), dueAt);
+        QueueItemIdCodec.Create(sequence.NextPosition(StoreContext.Of(store).NextRandom()), dueAt);
 }

@@ -30,7 +30,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         {
             // The caller may reuse its buffer after the call returns.
             value = value.ToArray();
-            WriteQueues? queues = StoreEnvironment.WriteQueuesOf(context.Store);
+            WriteQueues? queues = StoreContext.Of(context.Store).WriteQueues;
             using AdmissionTicket? ticket = queues is null ? null : await queues.AdmitAsync(value.Length, NewItemKeys, cancellationToken).InPlace();
             ticket?.ShareWithLaterSteps();
             StoreCallDeadline deadline = queues?.Timeout.DeadlineOf(ticket!) ?? default;
@@ -107,7 +107,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
     // A far older revision would put the item ahead of a backlog in lists and in the queue's age, and make consumers read further ahead.
     private async ValueTask<long> ReadRevisionAsync(CancellationToken cancellationToken)
     {
-        RangeOptions options = StoreEnvironment.HasRecentCopy(context.Store) ? LocalCountOptions : CountOnlyOptions;
+        RangeOptions options = StoreContext.Of(context.Store).HasRecentCopy ? LocalCountOptions : CountOnlyOptions;
         // Any key gives the revision. This one is within the prefix that the producer needs permission for.
         return (await context.Store.RangeAsync(keyLayout.Items.SingleKeyRange(""), options, cancellationToken).InPlace()).Revision;
     }
