@@ -45,9 +45,9 @@ internal sealed class EmbeddedStoreContext(KeyValueStore store, StoreComponents 
     public override ValueTask<HistoryId> ReadHistoryIdAsync(CancellationToken cancellationToken) =>
         store.HistoryIdReader.ReadAsync(cancellationToken);
 
-    public async ValueTask RevokeWithKnownKeysAsync(long id, IReadOnlyList<KeyRange> keys) =>
-        await components.Proposer.RunAsync(new RevokeLeaseCommand(id) { Keys = keys }, CancellationToken.None).InPlace();
+    public async ValueTask RevokeWithKnownKeysAsync(long id, IReadOnlyList<KeyRange> keys) => await components.Proposer
+        .RunAsync(new RevokeLeaseCommand(id) { Keys = [.. keys.Select(KeyPrefix.AddTo)] }, CancellationToken.None).InPlace();
 
     public ValueTask TransactIgnoringResultAsync(Transaction transaction) =>
-        components.Proposer.ProposeIgnoringResultAsync(new OperationCommand(Operation.Nested(transaction)));
+        components.Proposer.ProposeIgnoringResultAsync(new OperationCommand(Operation.Nested(KeyPrefix.AddTo(transaction))));
 }

@@ -13,8 +13,9 @@ internal static class FeedKeyFilter
             .Concat(services.GetServices<LiveSettingsPrefix>().Select(static settings => (settings.Prefix, settings.StoreKey)))
             .Where(marked => !AreDifferentMembers(store, services.GetKeyedService<IKeyValueStore>(marked.StoreKey)))
             .Select(static marked => marked.Prefix)
-            .Append(ConfidentialKeyRanges.DataProtectionPrefix);
-        return new ConfidentialKeyRanges(prefixes.Where(prefix => !LiesWithin(keys, KeyRange.Prefix(prefix))));
+            .Append(ConfidentialKeyRanges.DataProtectionPrefix)
+            .AsSeenBehind(StoreContext.Of(store).KeyPrefix);
+        return new ConfidentialKeyRanges(prefixes.Where(prefix => prefix.Length > 0 && !LiesWithin(keys, KeyRange.Prefix(prefix))));
     }
 
     // A client may lead to any cluster, so only two embedded members are known to have different keys.

@@ -11,7 +11,7 @@ namespace RaftKv;
 /// <summary>What features need of a store besides <see cref="IKeyValueStore"/>: its clock, log, random numbers, history and fast paths.</summary>
 /// <remarks>
 /// The embedded store and the client derive from this class. Its defaults describe a store of an unknown kind. A derived class must keep no mutable
-/// state, because a decorator's context is a copy of it.
+/// state, because the context behind a decorator or a prefix is a copy of it.
 /// </remarks>
 /// <param name="origin">See <see cref="Origin"/>.</param>
 internal class StoreContext(IKeyValueStore origin)
@@ -22,11 +22,14 @@ internal class StoreContext(IKeyValueStore origin)
     private IKeyValueStore _probedStore = origin;
     private StoreContext? _behindDecorator;
 
-    /// <summary>The member, client or unknown store behind all decorators. It is only an identity: a request to it would bypass them.</summary>
+    /// <summary>The member, client or unknown store behind all decorators and prefixes. It is an identity, and must get no requests.</summary>
     public IKeyValueStore Origin { get; } = origin;
 
     /// <summary>Whether requests pass through the application's code. The fast paths and all sharing between callers are then off.</summary>
     public bool IsDecorated { get; private set; }
+
+    /// <summary>What <c>WithPrefix</c> adds to the caller's keys on their way to <see cref="Origin"/>. A fast path must add it too.</summary>
+    public KeyPrefix KeyPrefix { get; private set; } = KeyPrefix.None;
 
     /// <summary>An object that is the same for all callers that may share a request, a watch or a lease.</summary>
     /// <remarks>
@@ -123,7 +126,7 @@ internal class StoreContext(IKeyValueStore origin)
 
     /// <inheritdoc cref="LeaderLossMonitor.GuardAsync{T}(Func{CancellationToken, Task{T}}, KeyRange, CancellationToken)"/>
     public Task<T> RequireLeaderAsync<T>(Func<CancellationToken, Task<T>> wait, KeyRange keys, CancellationToken cancellationToken) =>
-        LeaderLossMonitor.GuardAsync(wait, keys, cancellationToken);
+        LeaderLossMonitor.GuardAsync(wait, KeyPrefix.AddTo(keys), cancellationToken);
 
     /// <summary>Generates a random number for use as a unique ID.</summary>
     public virtual long NextRandom() => Scheduler.FromTimeProvider(Clock).NextRandom();
@@ -133,6 +136,14 @@ internal class StoreContext(IKeyValueStore origin)
 
     /// <summary>Reads what identifies the store's history. All stores of an unknown kind have the same ID.</summary>
     public virtual ValueTask<HistoryId> ReadHistoryIdAsync(CancellationToken cancellationToken) => default;
+
+    public StoreContext WithPrefix(KeyPrefix prefix)
+    {
+        StoreContext copy = (StoreContext)MemberwiseClone();
+        copy.KeyPrefix = new KeyPrefix(KeyPrefix.Text + prefix.Text);
+        copy._behindDecorator = null;
+        return copy;
+    }
 
     private StoreContext CopyForDecorator()
     {

@@ -14,7 +14,7 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
     private static readonly TimeSpan ResetIntervalMin = TimeSpan.FromSeconds(1);
 
     private readonly TimeProvider _clock = StoreContext.Of(store).Clock;
-    private readonly FeedCursorCodec _codec = new(history, keys, options.ChangesOnly);
+    private readonly FeedCursorCodec _codec = new(history, StoreContext.Of(store).KeyPrefix, keys, options.ChangesOnly);
     private FeedPosition _position;
 
     // Why the last watch has ended, or null if the store has ended it.

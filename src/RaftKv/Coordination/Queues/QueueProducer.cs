@@ -19,9 +19,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
     public string QueueName => keyLayout.QueueName;
 
     // A waiting item has no ID yet. Like its future key, a unique placeholder overlaps the ranges around the queue, but no other item.
-    private LazyWriteKeys NewItemKeys => new(
-        keyLayout, static layout => new WriteKeys().Add(
-            ((QueueKeyLayout)layout).Items.SingleKeyRange($"{Interlocked.Increment(ref _lastPlaceholderId):x}")));
+    private LazyWriteKeys NewItemKeys => new(this, static producer => new WriteKeys().Add(((QueueProducer)producer).NextPlaceholder()));
 
     public async ValueTask<string> SendAsync(ReadOnlyMemory<byte> value, QueueDueTime? dueTime, string? group, CancellationToken cancellationToken)
     {
@@ -103,6 +101,9 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         Operation? tracePut = span is null ? null : Operation.Put(keyLayout.TraceContextKey(id), QueueTracing.EncodeTraceContext(span.Activity));
         return (id, [new PreparedQueueItem(keyLayout, id, value, tracePut).ToOperation(), .. delayWrites]);
     }
+
+    private KeyRange NextPlaceholder() =>
+        StoreContext.Of(context.Store).KeyPrefix.AddTo(keyLayout.Items.SingleKeyRange($"{Interlocked.Increment(ref _lastPlaceholderId):x}"));
 
     // A far older revision would put the item ahead of a backlog in lists and in the queue's age, and make consumers read further ahead.
     private async ValueTask<long> ReadRevisionAsync(CancellationToken cancellationToken)

@@ -21,7 +21,7 @@ internal sealed class IsolatedDecorator : IKeyValueStoreDecorator, ILeases
     {
         _decorator = decorator;
         InnerStore = StoreContext.UnwrapDecorators(decorator);
-        _invoker = new DecoratorInvoker(decorator.GetType(), StoreContext.Of(InnerStore));
+        _invoker = new DecoratorInvoker(((decorator as PrefixedStore)?.Inner ?? decorator).GetType(), StoreContext.Of(InnerStore));
     }
 
     /// <summary>The store behind all decorators. It is read once, because their properties are application code too.</summary>
@@ -29,8 +29,8 @@ internal sealed class IsolatedDecorator : IKeyValueStoreDecorator, ILeases
 
     public ILeases Leases => this;
 
-    /// <summary>Returns a store of the library as it is, and for any other store always the same wrapper.</summary>
-    public static IKeyValueStore Around(IKeyValueStore store) => store is IStoreContextSource or IsolatedDecorator
+    /// <summary>Returns a store that runs no application code as it is, and for any other store always the same wrapper.</summary>
+    public static IKeyValueStore Around(IKeyValueStore store) => store is IStoreContextSource { Context.IsDecorated: false } or IsolatedDecorator
         ? store
         : Instances.GetValue(store, static decorator => new IsolatedDecorator(decorator));
 
