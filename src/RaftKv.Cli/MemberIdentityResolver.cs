@@ -24,7 +24,8 @@ internal static class MemberIdentityResolver
     private static readonly string[] CandidateClusterNames =
         ["etcd", .. Enumerable.Range(1, ForceNewClusterCountMax).Select(generation => $"etcd-{generation}")];
 
-    private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(5);
+    // For all names and addresses that are tried at one member. Each needs a handshake, which has a shorter limit of its own.
+    private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>The store's cluster name until the first force-new-cluster.</summary>
     public static string InitialClusterName => CandidateClusterNames[0];
