@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Microsoft.Extensions.Logging;
+using RaftKv.Coordination;
 using RaftKv.Node.Telemetry;
 using RaftKv.Watch;
 using ZiggyCreatures.Caching.Fusion;
@@ -95,7 +96,7 @@ internal sealed partial class StoreBackplane(
 
     private async Task RunAsync()
     {
-        StoreContext.EnterSharingScope(store);
+        StoreEnvironment.EnterSharingScope(store);
         TraceSuppressor.Suppress();
         BackplaneSubscriptionOptions subscription = await _pendingSubscription.Task.ConfigureAwait(false);
         byte[] key = await GetChannelKeyAsync().ConfigureAwait(false);
@@ -116,7 +117,7 @@ internal sealed partial class StoreBackplane(
             catch (Exception failure)
             {
                 // An embedded store closes before the services are disposed.
-                if (_stoppingSource.IsCancellationRequested || StoreContext.Of(store) is { IsEmbedded: true, MayBeClosed: true })
+                if (_stoppingSource.IsCancellationRequested || StoreEnvironment.EmbeddedStoreOf(store) is { IsClosed: true })
                     return;
                 if (failure.Message != lastLoggedError && !startupGrace.Excuses(failure))
                     LogInterrupted(logger, cache.CacheName, lastLoggedError = failure.Message);

@@ -1,3 +1,5 @@
+using RaftKv.Coordination;
+
 namespace RaftKv.Hosting.Protection;
 
 /// <summary>Reads the data protection keys for callers that block, without letting them starve the thread pool.</summary>
@@ -19,7 +21,7 @@ internal sealed class KeyRingReader(IKeyValueStore store, string prefix, TimePro
     private RangeResult? _recent;
     private int _writeCount;
 
-    public TimeSpan RequestTimeout => StoreContext.Of(store).RequestTimeout;
+    public TimeSpan RequestTimeout => StoreEnvironment.LeaderLossMonitorOf(store).RequestTimeout;
 
     /// <summary>Whether the keys were preloaded so long ago that web requests are treated like any other caller.</summary>
     public bool IsStartupOver

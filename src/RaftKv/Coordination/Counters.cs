@@ -68,7 +68,7 @@ public sealed class Counters
         ArgumentException.ThrowIfNullOrEmpty(name);
         StoreRequestValidator.CheckTimeToLive(timeToLive, leaseId: 0, keepsLease: false);
         cancellationToken.ThrowIfCancellationRequested();
-        (string, object) counter = (name, StoreContext.Of(_store).SharingScope);
+        (string, object) counter = (name, StoreEnvironment.SharingScopeOf(_store));
         AdditionBatch batch;
         int index;
         bool shouldStartWriteLoop;
@@ -110,7 +110,7 @@ public sealed class Counters
                 InlineCompletionRunner.RunAsLibraryThread(_store, error, batch.Completion.SetException);
             }
             // Further batches belong to other callers.
-            StoreContext.EnterSharingScope(_store);
+            StoreEnvironment.EnterSharingScope(_store);
         }
     }
 

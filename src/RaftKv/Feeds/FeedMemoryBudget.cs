@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using RaftKv.Coordination;
 using RaftKv.Node.Threads;
 
 namespace RaftKv;
@@ -45,10 +46,10 @@ internal sealed class FeedMemoryBudget(long bytesMax, TimeProvider clock)
     private bool HasSharedRoom => _sharedBytes < BytesMax / 2;
 
     public static FeedMemoryBudget Of(IKeyValueStore store) => BudgetsByStore.GetValue(
-        StoreContext.Of(store).Origin,
+        StoreEnvironment.UnwrapDecorators(store),
         static inner => new FeedMemoryBudget(
-            StoreContext.Of(inner).ResponseBytesMax ?? GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / ClientMemoryDivisor,
-            StoreContext.Of(inner).Clock));
+            StoreEnvironment.EmbeddedStoreOf(inner)?.Memory.AnswerBytes ?? GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / ClientMemoryDivisor,
+            StoreEnvironment.TimeProviderOf(inner)));
 
     /// <summary>Changes how much a feed holds for itself. Returns false, and changes nothing, if there is no room.</summary>
     public bool TryResizeReadAhead(ref long heldBytes, long newBytes)

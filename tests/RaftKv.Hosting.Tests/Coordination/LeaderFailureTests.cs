@@ -147,9 +147,19 @@ public sealed class LeaderFailureTests : IDisposable
     }
 
     // A single member always uses the system clock.
-    private sealed class ClientWithClock(IKeyValueStore store, TimeProvider clock, ILogger logger) : Interposed(store), IStoreContextSource
+    private sealed class ClientWithClock(IKeyValueStore store, TimeProvider clock, ILogger logger) : Interposed(store), IRemoteStore
     {
-        public StoreContext Context => field ??= new FakeClientContext(this, clock, logger);
+        public TimeProvider TimeProvider => clock;
+
+        public ILogger Logger => logger;
+
+        public bool IsClosed => false;
+
+        public bool IsPlainEtcd => false;
+
+        public RestoreRecord LastKnownRestore => default;
+
+        public ValueTask<RestoreRecord> ReadRestoreAsync(CancellationToken cancellationToken) => default;
     }
 
     private sealed class Service(IKeyValueStore store, Func<CancellationToken, Task> work) : LeaderBackgroundService(store)

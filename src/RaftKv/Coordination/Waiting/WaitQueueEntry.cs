@@ -236,11 +236,12 @@ internal sealed class WaitQueueEntry
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<bool> DeleteWithoutResultAsync(Transaction deleteTransaction)
     {
-        if (StoreContext.Of(Store).Shortcuts is not { } shortcuts)
+        // This shortcut is not part of IKeyValueStore, so it would bypass a decorator.
+        if (Store is not KeyValueStore embeddedStore)
             return await TryDeleteAsync(deleteTransaction).InPlace();
         try
         {
-            await shortcuts.TransactIgnoringResultAsync(deleteTransaction).InPlace();
+            await embeddedStore.TransactIgnoringResultAsync(deleteTransaction).InPlace();
             return true;
         }
         catch (RaftKvException failure) when (failure is { Error: RaftKvError.Busy, Outcome: WriteOutcome.NotApplied })
