@@ -10,7 +10,6 @@ using RaftKv.Client.Settings;
 using RaftKv.Client.Telemetry;
 using RaftKv.Client.Watching;
 using RaftKv.Client.Writing;
-using RaftKv.Coordination;
 using RaftKv.Etcd.Wire;
 using RaftKv.Leases;
 using RaftKv.Node.Limits;
@@ -29,7 +28,7 @@ namespace RaftKv.Client;
 /// once. With etcd and older RaftKv servers, a write is retried only if it was certainly not applied. Otherwise it fails with
 /// <see cref="WriteOutcome.Unknown"/>. Watches resume automatically after a connection or a member fails.
 /// </remarks>
-public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStore
+public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IStoreContextSource
 {
     private static readonly TimeSpan HistoryProbeTimeout = TimeSpan.FromSeconds(1);
     private static readonly WatchOptions DefaultWatchOptions = new();
@@ -52,6 +51,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     private readonly CachePrefixDeclarer _cachePrefixDeclarer;
     private readonly WatchStartRevisionResolver _watchStartResolver;
     private readonly LeaderLossMonitor _leaderLossMonitor;
+    private readonly StoreContext _context;
     private int _isClosed;
 
     /// <summary>Creates a client. It connects on the first request.</summary>
@@ -90,6 +90,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         Leases = new RemoteLeaseClient(_callRunner, _admission);
         _ttlWriter = new LeaseBackedTtlWriter(_writer, new SharedLeasePool(Leases, _leaseClock) { Queues = _admission.Queues });
         Administration = new ClusterAdministration(_balancer, _callRunner, _authenticator);
+        _context = new ClientContext(this);
     }
 
     /// <summary>Creates a client with the default options.</summary>
@@ -106,25 +107,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     /// <summary>Administers the cluster: members, users, alarms and backups.</summary>
     public ClusterAdministration Administration { get; }
 
-    TimeProvider IRemoteStore.TimeProvider => _leaseClock;
-
-    ILogger IRemoteStore.Logger => _logger;
-
-    bool IRemoteStore.IsClosed => Volatile.Read(ref _isClosed) != 0;
-
-    WriteQueues IRemoteStore.WriteQueues => _admission.Queues;
-
-    LeaderLossMonitor IRemoteStore.LeaderLossMonitor => _leaderLossMonitor;
-
-    bool IRemoteStore.IsPlainEtcd => _writer.AreSessionsUnsupported;
-
-    RestoreRecord IRemoteStore.LastKnownRestore => _writer.LastKnownRestore;
-
-    ValueTask<RestoreRecord> IRemoteStore.ReadRestoreAsync(CancellationToken cancellationToken) =>
-        _writer.AreSessionsUnsupported ? default : RestoreRecordReader.ReadAsync(_callRunner, cancellationToken);
-
-    ValueTask<HistoryId> IRemoteStore.ReadHistoryIdAsync(CancellationToken cancellationToken) =>
-        RestoreRecordReader.ReadHistoryIdAsync(_callRunner, cancellationToken);
+    StoreContext IStoreContextSource.Context => _context;
 
     /// <inheritdoc/>
     public async ValueTask<PutResult> PutAsync(
@@ -218,12 +201,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     /// <inheritdoc/>
     public async ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
-        if (CleanupTransactionSender.Applies(transaction))
-            return await CleanupTransactionSender.SendAsync(this, transaction, cancellationToken).ConfigureAwait(false);
-        if (transaction is { MayNeedPacking: true })
-            return await PackingTransactionSender.SendAsync(this, transaction, cancellationToken).ConfigureAwait(false);
-        if (transaction is { OptionalPutDepth: > 0 })
-            return await OptionalPutSender.SendAsync(this, transaction, cancellationToken).ConfigureAwait(false);
+        if (SpecialTransactionSender.Applies(transaction))
+            return await SpecialTransactionSender.SendAsync(this, transaction, cancellationToken).ConfigureAwait(false);
         TxnRequest request = EtcdRequestMapper.ToTxnRequest(transaction);
         if (transaction is { Compares: [var firstCompare, ..], Success.Count: 0, Failure.Count: 0 })
         {
@@ -409,5 +388,31 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             // The caller must get the refusal of its own request, not the failure of this one.
             return error is RpcException rejection && RpcErrorClassifier.IsCompacted(rejection);
         }
+    }
+
+    private sealed class ClientContext(RaftKvClient client) : StoreContext(client)
+    {
+        public override bool IsClient => true;
+
+        public override bool IsPlainEtcd => client._writer.AreSessionsUnsupported;
+
+        public override bool MayBeClosed => Volatile.Read(ref client._isClosed) != 0;
+
+        public override TimeProvider Clock => client._leaseClock;
+
+        public override ILogger Logger => client._logger;
+
+        // The server reports it whenever the client opens a session for its writes.
+        public override RestoreRecord LastKnownRestore => client._writer.LastKnownRestore;
+
+        protected override WriteQueues OriginWriteQueues => client._admission.Queues;
+
+        protected override LeaderLossMonitor LeaderLossMonitor => client._leaderLossMonitor;
+
+        public override ValueTask<RestoreRecord> ReadRestoreAsync(CancellationToken cancellationToken) =>
+            IsPlainEtcd ? default : RestoreRecordReader.ReadAsync(client._callRunner, cancellationToken);
+
+        public override ValueTask<HistoryId> ReadHistoryIdAsync(CancellationToken cancellationToken) =>
+            RestoreRecordReader.ReadHistoryIdAsync(client._callRunner, cancellationToken);
     }
 }

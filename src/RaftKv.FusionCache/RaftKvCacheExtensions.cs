@@ -103,7 +103,7 @@ public static class RaftKvCacheExtensions
     private static AttachBackplaneAction AddBackplane(IServiceCollection services, string? storeKey, string prefix)
     {
         // Notifications contain cache keys.
-        services.AddSingleton(new ConfidentialPrefix(prefix, storeKey));
+        services.AddConfidentialPrefix(prefix, storeKey);
         DefaultHistoryLimitService.Add(services, _ => storeKey);
         return (provider, cache, options, keyTrackingCache, runningFactories) =>
         {

@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Microsoft.Extensions.Logging;
-using RaftKv.Coordination;
 using RaftKv.Node.Telemetry;
 using RaftKv.Watch;
 using ZiggyCreatures.Caching.Fusion;
@@ -96,7 +95,7 @@ internal sealed partial class StoreBackplane(
 
     private async Task RunAsync()
     {
-        StoreEnvironment.EnterSharingScope(store);
+        StoreContext.EnterSharingScope(store);
         TraceSuppressor.Suppress();
         BackplaneSubscriptionOptions subscription = await _pendingSubscription.Task.ConfigureAwait(false);
         byte[] key = await GetChannelKeyAsync().ConfigureAwait(false);
@@ -117,7 +116,7 @@ internal sealed partial class StoreBackplane(
             catch (Exception failure)
             {
                 // An embedded store closes before the services are disposed.
-                if (_stoppingSource.IsCancellationRequested || StoreEnvironment.EmbeddedStoreOf(store) is { IsClosed: true })
+                if (_stoppingSource.IsCancellationRequested || StoreContext.Of(store) is { IsEmbedded: true, MayBeClosed: true })
                     return;
                 if (failure.Message != lastLoggedError && !startupGrace.Excuses(failure))
                     LogInterrupted(logger, cache.CacheName, lastLoggedError = failure.Message);

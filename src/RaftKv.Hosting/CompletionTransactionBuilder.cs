@@ -74,7 +74,7 @@ internal sealed class CompletionTransactionBuilder
     {
         Seal();
         Transaction writes = Combine();
-        Dictionary<PreparedEnqueue, int>? itemPositions = null;
+        Dictionary<PreparedQueueItem, int>? itemPositions = null;
         if (_functions.Count > 0)
             await CoordinationServices.GetOrCreateFor(store).TransactionRunner.RunAsync(RunAsync, TryCommitAsync, default)
                 .ConfigureAwait(false);
@@ -87,7 +87,7 @@ internal sealed class CompletionTransactionBuilder
         {
             // The order of the operations is that of their queue items, so a function's items go where the function was added.
             IEnumerable<Operation> operations = computed.Success
-                .Select(operation => (Index: operation.Enqueue is { } mark ? itemPositions!.GetValueOrDefault(mark.Item) : int.MaxValue,
+                .Select(operation => (Index: operation.Mark is EnqueueMark mark ? itemPositions!.GetValueOrDefault(mark.Item) : int.MaxValue,
                     Item: operation))
                 .Concat(writes.Success.Index()).OrderBy(static entry => entry.Index).Select(static entry => entry.Item);
             if (await tryComplete(Transaction.When([.. writes.Compares, .. computed.Compares]).Then([.. operations])).ConfigureAwait(false))
@@ -111,13 +111,13 @@ internal sealed class CompletionTransactionBuilder
     private static InvalidOperationException FalseConditionError() =>
         new("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
 
-    private async Task<bool> RunFunctionsAsync(OptimisticTransaction transaction, Dictionary<PreparedEnqueue, int> itemPositions)
+    private async Task<bool> RunFunctionsAsync(OptimisticTransaction transaction, Dictionary<PreparedQueueItem, int> itemPositions)
     {
         foreach ((Func<OptimisticTransaction, Task> function, int position) in _functions.Zip(_functionPositions))
         {
             await RunAsync(function).ConfigureAwait(false);
-            foreach (PreparedEnqueue item in transaction.GetEnqueuedItems())
-                itemPositions.TryAdd(item, position);
+            foreach (EnqueueMark mark in transaction.GetPreparedMarks<EnqueueMark>())
+                itemPositions.TryAdd(mark.Item, position);
         }
         return true;
 

@@ -56,7 +56,7 @@ public static class IntegrationExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
-        builder.Services.AddOptions().AddSingleton(new ConfidentialPrefix(prefix, builder.Key));
+        builder.Services.AddOptions().AddConfidentialPrefix(prefix, builder.Key);
         builder.Services.AddSingleton<IDistributedCache>(
             provider => new StoreDistributedCache(builder.GetStoreOrClient(provider), prefix, GetLeaseClock(builder, provider))
             {
@@ -86,7 +86,8 @@ public static class IntegrationExtensions
         configuration.Add(configurationProvider);
         AsyncValidatingOptionsRegistration.Add(builder.Services);
         SettingsCatchUpTracker catchUpTracker = new(builder.Key, prefix);
-        builder.Services.AddSingleton(catchUpTracker).AddSingleton(new LiveSettingsPrefix(prefix, builder.Key));
+        builder.Services.AddSingleton(catchUpTracker).AddSingleton(
+            provider => new LiveSettingsPrefix(ConfidentialPrefixRegistration.KeyPrefixOf(provider, builder.Key).Text + prefix, builder.Key));
         // The service key tells the reporters of several prefixes apart.
         builder.Services.AddKeyedSingleton(
             configurationProvider, (provider, _) => new SettingsProblemReporter(builder.Key, new GuardedLogger<KeyValueStore>(provider)));
@@ -97,7 +98,7 @@ public static class IntegrationExtensions
             ILogger logger = new GuardedLogger<KeyValueStore>(provider);
             IKeyValueStore store = builder.GetStoreOrClient(provider);
             SettingsProblemReporter reporter = GetReporter(provider);
-            StoreEnvironment.EmbeddedStoreOf(store)?.Diagnostics.AddRefusedSettings(() => reporter.RefusedKeys);
+            StoreContext.Of(store).Diagnostics?.AddRefusedSettings(() => reporter.RefusedKeys);
             OptionsBindingValidator validator = new(builder.Services, provider, configurationProvider, logger);
             ValidatingSettingsPublisher publisher = new(configurationProvider, validator, reporter, logger);
             CancellationToken applicationStarted = provider.GetService<IHostApplicationLifetime>()?.ApplicationStarted
@@ -127,7 +128,7 @@ public static class IntegrationExtensions
         ArgumentNullException.ThrowIfNull(protection);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         RaftKvBuilder storeBuilder = new(protection.Services, key);
-        protection.Services.AddSingleton(new ConfidentialPrefix(prefix, key));
+        protection.Services.AddConfidentialPrefix(prefix, key);
         protection.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>((options, provider) =>
             options.XmlRepository = new DataProtectionKeyRepository(storeBuilder.GetStoreOrClient(provider), prefix, TimeProvider.System));
         protection.Services.TryAddSingleton<KeyRingLoader>();
@@ -146,12 +147,15 @@ public static class IntegrationExtensions
 
         SettingsHealthCheck CreateCheck(IServiceProvider provider) => new(
             [.. provider.GetServices<SettingsProblemReporter>().Where(reporter => reporter.StoreKey == builder.Key)],
-            [.. provider.GetServices<ConfidentialPrefix>().Where(marked => marked.StoreKey == builder.Key).Select(static marked => marked.Prefix)]);
+            [
+                .. provider.GetServices<ConfidentialPrefix>().Where(marked => marked.StoreKey == builder.Key).Select(static marked => marked.Prefix)
+                    .AsSeenBehind(ConfidentialPrefixRegistration.KeyPrefixOf(provider, builder.Key)),
+            ]);
     });
 
     // On its own port, a member responds on dedicated threads.
     private static bool NeedsThreadPool(RaftKvBuilder builder, IServiceProvider provider) =>
-        StoreEnvironment.UnwrapDecorators(builder.GetStoreOrClient(provider)) is IRemoteStore
+        StoreContext.Of(builder.GetStoreOrClient(provider)).IsClient
         || provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(builder.Key ?? Options.DefaultName).Connections
             is HttpConnectionProvider;
 

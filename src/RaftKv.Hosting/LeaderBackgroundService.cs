@@ -66,8 +66,8 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
         CrossAssemblyVersionElection election = new(IsolatedDecorator.Around(Store), ElectionName, replicaName, options);
         // The host does not see the service's exceptions, so they must be logged also if the application has created the store itself.
         if (gate.Logger is NullLogger)
-            gate = gate with { Logger = StoreEnvironment.LoggerOf(Store) };
-        LeaderServiceLoop loop = new(GetType().Name, election, LeadAsync, gate, StoreEnvironment.TimeProviderOf(Store), stoppingToken);
+            gate = gate with { Logger = StoreContext.Of(Store).Logger };
+        LeaderServiceLoop loop = new(GetType().Name, election, LeadAsync, gate, StoreContext.Of(Store).Clock, stoppingToken);
         await LeaderWorkRegistry.Of(Store).RunAsync(workName, loop).ConfigureAwait(false);
         loop.ElectionFailure?.Throw();
     }

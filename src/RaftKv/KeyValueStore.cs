@@ -32,9 +32,10 @@ namespace RaftKv;
 /// <see cref="MemberOptionsBase.RequestTimeout"/>, and a retried write is never applied twice. <see cref="IKeyValueStore"/> lists the exceptions.
 /// Canceling a write only cancels the wait, so the write may still be applied.
 /// </remarks>
-public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
+public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable, IStoreContextSource
 {
     private readonly StoreComponents _components;
+    private readonly StoreContext _context;
     private readonly LazyRaftNode _node;
     private readonly KeyValueStateMachine _machine;
     private readonly StoreRequestValidator _validator;
@@ -50,6 +51,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         (_components, _node, _machine, _validator, _reader, _proposer) =
             (components, components.Node, components.Machine, components.Validator, components.Reader, components.Proposer);
+        _context = new EmbeddedStoreContext(this, components);
         _completion = components.Completion.ToApplication();
         _completion.MarkFailureAsObserved();
         _closingSignal = new ClosingSignal(_completion, () => _node.Stopped.IsCompleted);
@@ -107,6 +109,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>This member's view of itself and of its cluster. It is at most one tick old.</summary>
     public KeyValueStoreStatus Status => _components.Status;
 
+    StoreContext IStoreContextSource.Context => _context;
+
     internal WatchHub Watches => _components.Watches;
 
     internal LeaderLossMonitor LeaderLossMonitor { get; }
@@ -116,8 +120,6 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     internal HistorySizeMonitor HistoryMonitor => _components.HistoryMonitor;
 
     internal ILogger Logger => _components.Logger;
-
-    internal LockMetrics? LockMetrics => _components.LockMetrics;
 
     internal BackupScheduler? Backups => _components.Backups;
 
@@ -138,12 +140,6 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     internal WriteQueues WriteQueues => _proposer.Queues;
 
-    /// <summary>Whether puts need the reserve of a full store or disk.</summary>
-    internal bool IsShortOfSpace => _proposer.RefusesPuts || ((IRaftNode)_node).IsShortOfSpace;
-
-    /// <inheritdoc cref="RaftNodeStatus.IsReady"/>
-    internal bool IsReady => _node.Status.IsReady;
-
     internal bool IsClosed => _machine.RevisionSignal.CloseReason is not null || ((IRaftNode)_node).HasStopped;
 
     /// <summary>Whether the store holds only a part of a backup, and therefore refuses requests.</summary>
@@ -151,12 +147,6 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <inheritdoc cref="DiskStatus.IsLogFull"/>
     internal bool IsLogFull => _node.ConcreteNode?.GetDiskStatus().IsLogFull == true;
-
-    /// <inheritdoc cref="StoreComponents.GetHeldLeaseIds"/>
-    internal Func<int, long[]>? GetHeldLeaseIds { get => _components.GetHeldLeaseIds; set => _components.GetHeldLeaseIds = value; }
-
-    /// <summary>Returns a random number that is unique in practice.</summary>
-    internal long NextRandom() => _node.DrawNumber();
 
     /// <summary>Opens a data directory and starts its member. If only the directory is set, the store is a cluster with one member.</summary>
     /// <param name="options">The settings of the store.</param>
@@ -385,9 +375,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default) =>
         transaction is null or { IsReadOnly: true }
             ? ReadAsync(transaction!, serializable: false, cancellationToken)
-            : CleanupTransactionSender.Applies(transaction) ? CleanupTransactionSender.SendAsync(this, transaction, cancellationToken)
-            : transaction.MayNeedPacking ? PackingTransactionSender.SendAsync(this, transaction, cancellationToken)
-            : transaction.OptionalPutDepth > 0 ? OptionalPutSender.SendAsync(this, transaction, cancellationToken)
+            : SpecialTransactionSender.Applies(transaction) ? SpecialTransactionSender.SendAsync(this, transaction, cancellationToken)
             : ProposeTransactionAsync(Operation.Nested(transaction), cancellationToken);
 
     /// <summary>
@@ -463,14 +451,6 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             (Reader: _reader, Transaction: transaction), static (read, limit) => read.Reader.TryRead(read.Transaction, limit), answerBytesMax,
             cancellationToken).InPlace();
     }
-
-    /// <summary>Revokes a lease whose keys all lie in the given ranges. Unrelated writes neither wait for it nor delay it.</summary>
-    internal async ValueTask RevokeWithKnownKeysAsync(long id, IReadOnlyList<KeyRange> keys) =>
-        await _proposer.RunAsync(new RevokeLeaseCommand(id) { Keys = keys }, CancellationToken.None).InPlace();
-
-    /// <inheritdoc cref="StoreProposer.ProposeIgnoringResultAsync"/>
-    internal ValueTask TransactIgnoringResultAsync(Transaction transaction) =>
-        _proposer.ProposeIgnoringResultAsync(new OperationCommand(Operation.Nested(transaction)));
 
     /// <summary>Yields every change to a range, in order and exactly once, until the caller stops enumerating.</summary>
     /// <remarks>

@@ -158,11 +158,6 @@ internal sealed class StoreComponents
     /// <summary>The application's clock for leases, which a test may advance; null when leases use the member's clock.</summary>
     public TimeProvider? CustomLeaseClock { get; }
 
-    /// <summary>
-    /// Lists up to the given number of leases that this process holds for locks and elections. Null until a lock or an election is first used.
-    /// </summary>
-    public Func<int, long[]>? GetHeldLeaseIds { get; set; }
-
     /// <inheritdoc cref="KeyValueStore.Status"/>
     public KeyValueStoreStatus Status
     {
@@ -304,7 +299,7 @@ internal sealed class StoreComponents
     private void AddDiagnosticFacts(MemberFacts facts)
     {
         (facts.Objects, facts.ObjectCount) = ObjectOperations.CollectReplicaFacts();
-        facts.Leases = GetHeldLeaseIds?.Invoke(MemberFactsCollector.ListedItemsMax) ?? [];
+        facts.Leases = Diagnostics.GetHeldLeaseIds?.Invoke(MemberFactsCollector.ListedItemsMax) ?? [];
         if (Node.ConcreteNode?.GetDiskStatus() is { } diskStatus)
         {
             (facts.Flushes, facts.FlushMilliseconds) = (diskStatus.Flushes, diskStatus.MedianFlushTime.TotalMilliseconds);

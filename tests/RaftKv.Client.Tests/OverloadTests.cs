@@ -20,7 +20,7 @@ public sealed class OverloadTests : IAsyncLifetime
     private BlockableServer _server = null!;
     private RaftKvClient _client = null!;
 
-    private int WaitingCount => ((IRemoteStore)_client).WriteQueues!.Reporter.WaitingCount;
+    private int WaitingCount => StoreContext.Of(_client).WriteQueues!.Reporter.WaitingCount;
 
     public async ValueTask InitializeAsync()
     {
@@ -181,7 +181,7 @@ public sealed class OverloadTests : IAsyncLifetime
     public async Task A_write_that_has_waited_in_the_client_is_not_resent_sooner_than_others()
     {
         await ConnectAsync($"{_server.Url},{_server.Url.Replace("127.0.0.1", "localhost", StringComparison.Ordinal)}");
-        AdmissionQueue queue = ((IRemoteStore)_client).WriteQueues!.Writes;
+        AdmissionQueue queue = StoreContext.Of(_client).WriteQueues!.Writes;
         Task put;
         using (queue.TryEnter(128 * 1024))
         using (queue.TryEnter(0))

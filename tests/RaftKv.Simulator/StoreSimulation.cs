@@ -71,7 +71,7 @@ public static class StoreSimulation
     public static Scenario DrawKeyValue(ulong seed) => ScenarioGenerator.Generate(seed, new KeyValueWorkload());
 
     /// <summary>Returns the scenario of a seed.</summary>
-    public static Scenario Draw(ulong seed) => ApplicationFaultScenarios.Add(DrawWithoutThrows(seed), isForced: false);
+    public static Scenario Draw(ulong seed) => PrefixWorkload.AddTo(ApplicationFaultScenarios.Add(DrawWithoutThrows(seed), isForced: false));
 
     private static Scenario DrawWithoutThrows(ulong seed)
     {
@@ -220,7 +220,7 @@ public static class StoreSimulation
     {
         KeyValueWorkload workload = new();
         workload.Application = new SimulatedApplication(
-            workload, [.. Kinds, PatternKind, ApplicationFaultScenarios.DecoratorKind, FloodScenarios.Kind], coverage);
+            workload, [.. Kinds, PatternKind, ApplicationFaultScenarios.DecoratorKind, FloodScenarios.Kind, PrefixWorkload.Kind], coverage);
         return workload;
     }
 }

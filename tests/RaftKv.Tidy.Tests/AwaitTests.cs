@@ -72,7 +72,7 @@ public sealed class AwaitTests
     private static readonly string[] MayChangeContextSynchronously =
     [
         "TimerThreadTimeProvider.Fire", "WorkerPool.Run", "ReplicatedObject.SerializeAndCopy", "RebuildableObjectState.Apply",
-        "StoreEnvironment.EnterSharingScope",
+        "StoreContext.EnterSharingScope",
     ];
 
     // These implement the boundary, or convert the value tasks of the application's streams.
@@ -205,7 +205,7 @@ public sealed class AwaitTests
         && call.ArgumentList.DescendantTokens().Any(token => token.Text is "true" or "ContinueOnCapturedContext");
 
     private static bool ChangesContext(MemberAccessExpressionSyntax access) => access.Expression is IdentifierNameSyntax && access.ToString()
-        is "TraceSuppressor.Suppress" or "TraceSuppressor.UseOwnParent" or "AmbientContext.Clear" or "StoreEnvironment.EnterSharingScope";
+        is "TraceSuppressor.Suppress" or "TraceSuppressor.UseOwnParent" or "AmbientContext.Clear" or "StoreContext.EnterSharingScope";
 
     private static bool CreatesMark(BaseObjectCreationExpressionSyntax creation) =>
         ((creation as ObjectCreationExpressionSyntax)?.Type ?? (creation.Parent?.Parent?.Parent as VariableDeclarationSyntax)?.Type)

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using RaftKv.Coordination;
 using RaftKv.Leases;
 
 namespace RaftKv.Hosting.Caching;
@@ -18,7 +17,7 @@ internal sealed class SlidingLeases(IKeyValueStore store, TimeProvider time)
     private const int RememberedMax = 1 << 16;
 
     // A test may give its fake clock to the store alone.
-    private readonly TimeProvider _leaseClock = StoreEnvironment.CustomLeaseClockOf(store) ?? time;
+    private readonly TimeProvider _leaseClock = StoreContext.Of(store).CustomLeaseClock ?? time;
     private readonly ConcurrentDictionary<long, TimeSpan> _earliestEnds = [];
     private int _additions;
 

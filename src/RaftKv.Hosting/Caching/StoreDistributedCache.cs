@@ -3,7 +3,6 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Logging;
-using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
 using RaftKv.Leases;
 using RaftKv.Transactions;
@@ -152,7 +151,7 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         }
         // Reuse the entry's lease if possible, because session state is rewritten frequently. A stale read will do: no other key has that
         // lease, and the put fails if the lease is gone.
-        ReadOptions? readOptions = StoreEnvironment.HasRecentCopy(store) ? LocalReadOptions : null;
+        ReadOptions? readOptions = StoreContext.Of(store).HasRecentCopy ? LocalReadOptions : null;
         if (!needsNewLease && await store.GetAsync(storeKey, readOptions, token).InPlace() is { } existingPair
             && CacheEntry.Decode(existingPair.Value) is { } oldEntry && oldEntry.SlidingSeconds == entry.SlidingSeconds
             && (_slidingLeases.Lasts(existingPair.Lease, entry.SlidingExpiration)

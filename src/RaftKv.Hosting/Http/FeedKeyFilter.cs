@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using RaftKv.Coordination;
 using RaftKv.Hosting.Settings;
 
 namespace RaftKv.Hosting.Http;
@@ -14,14 +13,15 @@ internal static class FeedKeyFilter
             .Concat(services.GetServices<LiveSettingsPrefix>().Select(static settings => (settings.Prefix, settings.StoreKey)))
             .Where(marked => !AreDifferentMembers(store, services.GetKeyedService<IKeyValueStore>(marked.StoreKey)))
             .Select(static marked => marked.Prefix)
-            .Append(ConfidentialKeyRanges.DataProtectionPrefix);
-        return new ConfidentialKeyRanges(prefixes.Where(prefix => !LiesWithin(keys, KeyRange.Prefix(prefix))));
+            .Append(ConfidentialKeyRanges.DataProtectionPrefix)
+            .AsSeenBehind(StoreContext.Of(store).KeyPrefix);
+        return new ConfidentialKeyRanges(prefixes.Where(prefix => prefix.Length > 0 && !LiesWithin(keys, KeyRange.Prefix(prefix))));
     }
 
     // A client may lead to any cluster, so only two embedded members are known to have different keys.
     private static bool AreDifferentMembers(IKeyValueStore store, IKeyValueStore? other) =>
-        other is not null && StoreEnvironment.EmbeddedStoreOf(store) is { } member && StoreEnvironment.EmbeddedStoreOf(other) is { } otherMember
-        && member != otherMember;
+        other is not null && StoreContext.Of(store) is { IsEmbedded: true } context && StoreContext.Of(other) is { IsEmbedded: true } otherContext
+        && context.Origin != otherContext.Origin;
 
     private static bool LiesWithin(KeyRange keys, KeyRange prefix) =>
         prefix.Contains(keys.Start.Span) && keys.End is { } end && end.Span.SequenceCompareTo(prefix.End!.Value.Span) <= 0;

@@ -143,7 +143,7 @@ internal sealed class JobExecutor(
             catch (Exception failure) when (TransientFailureClassifier.IsRequestFailure(failure))
             {
                 // A short outage must not end the run. A lasting one ends the registration, and the scheduler reports it.
-                await Task.Delay(StoreProbe.RetryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None).ConfigureAwait(false);
+                await Task.Delay(StoreProbe.RetryInterval, StoreContext.Of(store).Clock, CancellationToken.None).ConfigureAwait(false);
             }
         }
     }

@@ -26,7 +26,7 @@ internal sealed class JobScheduler(
     // During a deployment, the stored schedule is that of the old version for a while.
     private static readonly TimeSpan ScheduleChangeTimeMax = TimeSpan.FromMinutes(10);
 
-    private readonly TimeProvider _storeClock = StoreEnvironment.TimeProviderOf(store);
+    private readonly TimeProvider _storeClock = StoreContext.Of(store).Clock;
     private readonly JobExecutor _executor = new(store, job, runJob, clock, logger);
     private readonly Lock _lock = new();
     private readonly StoreFailureLogFilter _logFilter = new(store);

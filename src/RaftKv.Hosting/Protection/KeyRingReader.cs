@@ -1,5 +1,3 @@
-using RaftKv.Coordination;
-
 namespace RaftKv.Hosting.Protection;
 
 /// <summary>Reads the data protection keys for callers that block, without letting them starve the thread pool.</summary>
@@ -21,7 +19,7 @@ internal sealed class KeyRingReader(IKeyValueStore store, string prefix, TimePro
     private RangeResult? _recent;
     private int _writeCount;
 
-    public TimeSpan RequestTimeout => StoreEnvironment.LeaderLossMonitorOf(store).RequestTimeout;
+    public TimeSpan RequestTimeout => StoreContext.Of(store).RequestTimeout;
 
     /// <summary>Whether the keys were preloaded so long ago that web requests are treated like any other caller.</summary>
     public bool IsStartupOver

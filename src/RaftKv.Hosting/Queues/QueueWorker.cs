@@ -15,12 +15,12 @@ internal sealed class QueueWorker<T>(
     ILogger logger)
 {
     private readonly TakeOptions _takeOptions = options.ToTakeOptions();
-    private readonly TimeProvider _clock = StoreEnvironment.TimeProviderOf(store);
+    private readonly TimeProvider _clock = StoreContext.Of(store).Clock;
 
     /// <summary>The name under which operators see this replica's running items.</summary>
     public string ReplicaName { get; init; } = "replica";
 
-    public QueueHandlerMonitor Monitor { get; init; } = new(store, queueName, options, StoreEnvironment.TimeProviderOf(store), logger);
+    public QueueHandlerMonitor Monitor { get; init; } = new(store, queueName, options, StoreContext.Of(store).Clock, logger);
 
     /// <param name="stoppingToken">Stops the taking of items. The task completes when the items in progress are done.</param>
     /// <param name="abortToken">Releases the items in progress, which cancels their handlers.</param>
@@ -189,7 +189,7 @@ internal sealed class QueueWorker<T>(
 
     private async Task RetryOrDeadLetterAsync(QueueItem item, AttemptOutcome outcome)
     {
-        TimeSpan delay = options.DelayAfterFailure(item.Attempt, StoreEnvironment.NextRandom(store));
+        TimeSpan delay = options.DelayAfterFailure(item.Attempt, StoreContext.Of(store).NextRandom());
         if (item.IsLastAttempt)
             QueueLog.DeadLettered(logger, item.Id, queueName, item.Attempt, outcome.Failure!);
         else

@@ -25,7 +25,7 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
 
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(30);
 
-    private readonly TimeProvider _storeClock = StoreEnvironment.TimeProviderOf(store);
+    private readonly TimeProvider _storeClock = StoreContext.Of(store).Clock;
     private readonly ConcurrentDictionary<SupervisedAttempt, long> _startTimestamps = new();
 
     // How often in a row the work has failed with an error of the store that no probe has confirmed.

@@ -17,7 +17,7 @@ internal sealed class LeaderWorkRegistry
         .Select(static work => work.Key.Failure is { } failure ? $"{work.Value} is failing, and is retried. {failure.Reason}" : null)
         .Min(StringComparer.Ordinal);
 
-    public static LeaderWorkRegistry Of(IKeyValueStore store) => RegistriesByStore.GetOrCreateValue(StoreEnvironment.UnwrapDecorators(store));
+    public static LeaderWorkRegistry Of(IKeyValueStore store) => RegistriesByStore.GetOrCreateValue(StoreContext.Of(store).Origin);
 
     /// <summary>Runs a loop in the caller's context, and reports its failures meanwhile.</summary>
     /// <param name="workName">The subject of the report, such as "The leader service Invoices".</param>

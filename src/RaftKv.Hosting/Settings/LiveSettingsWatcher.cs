@@ -19,7 +19,7 @@ internal sealed class LiveSettingsWatcher(
     private static readonly TimeSpan StartupWaitMax = TimeSpan.FromSeconds(5);
 
     private readonly KeyRange _watchedRange = KeyRange.Prefix(prefix);
-    private readonly StartupGracePeriod _startupGrace = new(StoreEnvironment.TimeProviderOf(store));
+    private readonly StartupGracePeriod _startupGrace = new(StoreContext.Of(store).Clock);
     private readonly SemaphoreSlim _publisherLock = new(1);
 
     // The revision up to which the publisher has seen all changes that it needs.
@@ -54,12 +54,12 @@ internal sealed class LiveSettingsWatcher(
     }
 
     private Task DelayRetryAsync(CancellationToken stoppingToken) =>
-        CoordinationRules.DelayRetryAsync(StoreEnvironment.TimeProviderOf(store), stoppingToken);
+        CoordinationRules.DelayRetryAsync(StoreContext.Of(store).Clock, stoppingToken);
 
     // A member that is still catching up receives old changes through its watch, as if they were new.
     private async Task FindStartRevisionAsync(CancellationToken stoppingToken)
     {
-        if (StoreEnvironment.EmbeddedStoreOf(store) is not { Status.IsReady: false })
+        if (StoreContext.Of(store).MemberStatus is not { IsReady: false })
             return;
         Volatile.Write(ref _startRevision, long.MaxValue);
         while (true)

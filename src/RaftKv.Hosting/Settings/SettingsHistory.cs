@@ -1,4 +1,3 @@
-using RaftKv.Coordination;
 using RaftKv.Watch;
 
 namespace RaftKv.Hosting.Settings;
@@ -92,7 +91,7 @@ internal sealed class SettingsHistory(
     private async Task<List<WatchEvent>> ScanDeletionsAsync(long nextRevision)
     {
         List<WatchEvent> deletions = [];
-        using CancellationTokenSource timeout = new(DeletionScanTimeMax, StoreEnvironment.TimeProviderOf(store));
+        using CancellationTokenSource timeout = new(DeletionScanTimeMax, StoreContext.Of(store).Clock);
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         while (nextRevision <= current.Revision && Failure is null && !timeout.IsCancellationRequested)
         {

@@ -66,7 +66,7 @@ internal record QueueSummary(string Name, long Depth, long Ready, double? Oldest
     // A consumer that works through a backlog holds no item for a moment between two items.
     private static async Task<bool> StaysUntouchedAsync(IKeyValueStore store, string name, long revision, CancellationToken cancellationToken)
     {
-        WaitDeadline deadline = new(StoreEnvironment.TimeProviderOf(store), TimeSpan.FromSeconds(1));
+        WaitDeadline deadline = new(StoreContext.Of(store).Clock, TimeSpan.FromSeconds(1));
         bool isTouched = false;
         await deadline.WaitAsync(
             async token =>

@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Runtime;
-using RaftKv.Coordination;
 using RaftKv.Hosting;
 using RaftKv.Hosting.HttpPort;
 using RaftKv.Transactions;
@@ -59,7 +58,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
             }
             catch (Exception failure) when (TransientFailureClassifier.IsTransient(failure))
             {
-                string reason = StoreEnvironment.EmbeddedStoreOf(Store)?.Status.NotReadyReason ?? failure.Message;
+                string reason = StoreContext.Of(Store).MemberStatus?.NotReadyReason ?? failure.Message;
                 if (TimeProvider.System.GetElapsedTime(startTimestamp) >= timeout)
                 {
                     throw new OrleansException(

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using RaftKv.Diagnostics;
 
 namespace RaftKv.Coordination;
 
@@ -8,13 +9,14 @@ internal sealed class CoordinationServices
     private static readonly ConditionalWeakTable<IKeyValueStore, CoordinationServices> Instances = [];
 
     private readonly LeasePool _leasePool;
-    private readonly KeyValueStore? _embeddedStore;
+    private readonly StoreDiagnostics? _diagnostics;
 
     public CoordinationServices(IKeyValueStore store, TimeProvider timeProvider)
     {
         store = IsolatedDecorator.Around(store);
-        LeasePool leasePool = new(store, timeProvider, StoreEnvironment.CustomLeaseClockOf(store));
-        (_leasePool, _embeddedStore) = (leasePool, StoreEnvironment.EmbeddedStoreOf(store));
+        StoreContext context = StoreContext.Of(store);
+        LeasePool leasePool = _leasePool = new(store, timeProvider, context.CustomLeaseClock);
+        _diagnostics = context.Diagnostics;
         LocalWaiterRegistry localWaiters = new();
         WaiterConcurrencyLimiter waiterLimiter = new(store);
         RestoredLeaseVerifier restoredLeaseVerifier = new(store, timeProvider);
@@ -63,18 +65,18 @@ internal sealed class CoordinationServices
     {
         ArgumentNullException.ThrowIfNull(store);
         CoordinationServices services = Instances.GetValue(
-            IsolatedDecorator.Around(store), static newStore => new CoordinationServices(newStore, StoreEnvironment.TimeProviderOf(newStore)));
-        if (services._embeddedStore is { GetHeldLeaseIds: null } embeddedStore)
-            ReportLeasesTo(embeddedStore);
+            IsolatedDecorator.Around(store), static newStore => new CoordinationServices(newStore, StoreContext.Of(newStore).Clock));
+        if (services._diagnostics is { GetHeldLeaseIds: null } diagnostics)
+            ReportLeasesTo(diagnostics);
         return services;
     }
 
     // Lists the leases of all of a member's coordinators. There is one for the member itself, and one for each of its decorators.
-    private static void ReportLeasesTo(KeyValueStore embeddedStore)
+    private static void ReportLeasesTo(StoreDiagnostics diagnostics)
     {
         IEnumerable<LeasePool> pools =
-            Instances.Where(pair => pair.Value._embeddedStore == embeddedStore).Select(static pair => pair.Value._leasePool);
-        embeddedStore.Diagnostics.GetLeaseUses = leaseIds => [.. pools.SelectMany(pool => pool.DescribeHeldLeases(leaseIds))];
-        embeddedStore.GetHeldLeaseIds = countMax => [.. pools.SelectMany(pool => pool.ListHeldLeaseIds(countMax)).Take(countMax)];
+            Instances.Where(pair => pair.Value._diagnostics == diagnostics).Select(static pair => pair.Value._leasePool);
+        diagnostics.GetLeaseUses = leaseIds => [.. pools.SelectMany(pool => pool.DescribeHeldLeases(leaseIds))];
+        diagnostics.GetHeldLeaseIds = countMax => [.. pools.SelectMany(pool => pool.ListHeldLeaseIds(countMax)).Take(countMax)];
     }
 }

@@ -68,7 +68,7 @@ public sealed class Counters
         ArgumentException.ThrowIfNullOrEmpty(name);
         StoreRequestValidator.CheckTimeToLive(timeToLive, leaseId: 0, keepsLease: false);
         cancellationToken.ThrowIfCancellationRequested();
-        (string, object) counter = (name, StoreEnvironment.SharingScopeOf(_store));
+        (string, object) counter = (name, StoreContext.Of(_store).SharingScope);
         AdditionBatch batch;
         int index;
         bool shouldStartWriteLoop;
@@ -110,7 +110,7 @@ public sealed class Counters
                 InlineCompletionRunner.RunAsLibraryThread(_store, error, batch.Completion.SetException);
             }
             // Further batches belong to other callers.
-            StoreEnvironment.EnterSharingScope(_store);
+            StoreContext.EnterSharingScope(_store);
         }
     }
 

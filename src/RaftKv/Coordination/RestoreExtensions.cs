@@ -17,6 +17,6 @@ public static class RestoreExtensions
     public static async ValueTask<long?> GetRestoreRevisionAsync(this IKeyValueStore store, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return await StoreEnvironment.ReadRestoreAsync(store, cancellationToken).InPlace() is { Revision: > 0 } restore ? restore.Revision : null;
+        return await StoreContext.Of(store).ReadRestoreAsync(cancellationToken).InPlace() is { Revision: > 0 } restore ? restore.Revision : null;
     }
 }

@@ -121,7 +121,7 @@ internal sealed class WatchedRangeCache<TCopy>(
 
     /// <summary>Waits for the first copy that includes a revision. If a leader is required, the wait ends when none is reached.</summary>
     public Task<TCopy> WaitAsync(long revision, bool requiresLeader, CancellationToken cancellationToken) => requiresLeader
-        ? StoreEnvironment.LeaderLossMonitorOf(store).GuardAsync(token => WaitAsync(revision, token), range, cancellationToken)
+        ? StoreContext.Of(store).RequireLeaderAsync(token => WaitAsync(revision, token), range, cancellationToken)
         : WaitAsync(revision, cancellationToken);
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -40,6 +40,9 @@ internal sealed class StoreDiagnostics
     /// <summary>Returns the uses of those of the given leases that this member's process holds. It must be fast and must not throw.</summary>
     internal Func<HashSet<long>, LeaseUse[]> GetLeaseUses { get; set; } = static _ => [];
 
+    /// <summary>Lists up to the given number of leases that this process holds. Null until a lock or an election is first used.</summary>
+    internal Func<int, long[]>? GetHeldLeaseIds { get; set; }
+
     /// <summary>Collects diagnostic data from all members. It works without a leader, and writes nothing.</summary>
     /// <param name="withHashes">Whether each member also hashes its history up to a common revision. This reads the whole store.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>

@@ -6,13 +6,13 @@ namespace RaftKv;
 
 /// <summary>Converts between the positions and the cursors of one feed. docs/format.md has the layout.</summary>
 /// <remarks>A cursor's tag covers its position and the feed's scope, so one comparison rejects both damaged and foreign cursors.</remarks>
-internal sealed class FeedCursorCodec(HistoryId history, KeyRange keys, bool changesOnly)
+internal sealed class FeedCursorCodec(HistoryId history, KeyPrefix prefix, KeyRange keys, bool changesOnly)
 {
     private const int PositionBytes = 1 + (2 * sizeof(long));
     private const int TagBytes = 10;
     private const int CursorChars = (PositionBytes + TagBytes) / 3 * 4;
 
-    private readonly byte[] _scope = HashScope(history, keys, changesOnly);
+    private readonly byte[] _scope = HashScope(history, prefix, keys, changesOnly);
 
     public string Encode(FeedPosition position)
     {
@@ -38,7 +38,8 @@ internal sealed class FeedCursorCodec(HistoryId history, KeyRange keys, bool cha
         return position is { Revision: > 0 and < long.MaxValue, Delivered: >= 0 } && Encode(position) == cursor ? position : null;
     }
 
-    private static byte[] HashScope(HistoryId history, KeyRange keys, bool changesOnly) => SHA256.HashData(KeyRange.ToUtf8(
+    private static byte[] HashScope(HistoryId history, KeyPrefix prefix, KeyRange keys, bool changesOnly) => SHA256.HashData(KeyRange.ToUtf8(
         FormattableString.Invariant($"{history.Cluster} {history.Restore.Revision} {(changesOnly ? 1 : 0)} ")
-        + $"{Convert.ToHexString(keys.Start.Span)} {(keys.End is { } end ? Convert.ToHexString(end.Span) : "-")}"));
+        + $"{Convert.ToHexString(keys.Start.Span)} {(keys.End is { } end ? Convert.ToHexString(end.Span) : "-")}"
+        + (prefix.IsEmpty ? "" : $" {Convert.ToHexString(KeyRange.ToUtf8(prefix.Text))}")));
 }

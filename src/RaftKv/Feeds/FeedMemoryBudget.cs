@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using RaftKv.Coordination;
 using RaftKv.Node.Threads;
 
 namespace RaftKv;
@@ -46,10 +45,10 @@ internal sealed class FeedMemoryBudget(long bytesMax, TimeProvider clock)
     private bool HasSharedRoom => _sharedBytes < BytesMax / 2;
 
     public static FeedMemoryBudget Of(IKeyValueStore store) => BudgetsByStore.GetValue(
-        StoreEnvironment.UnwrapDecorators(store),
+        StoreContext.Of(store).Origin,
         static inner => new FeedMemoryBudget(
-            StoreEnvironment.EmbeddedStoreOf(inner)?.Memory.AnswerBytes ?? GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / ClientMemoryDivisor,
-            StoreEnvironment.TimeProviderOf(inner)));
+            StoreContext.Of(inner).ResponseBytesMax ?? GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / ClientMemoryDivisor,
+            StoreContext.Of(inner).Clock));
 
     /// <summary>Changes how much a feed holds for itself. Returns false, and changes nothing, if there is no room.</summary>
     public bool TryResizeReadAhead(ref long heldBytes, long newBytes)

@@ -1,4 +1,3 @@
-using RaftKv.Coordination;
 using RaftKv.Watch;
 
 namespace RaftKv;
@@ -14,7 +13,7 @@ internal sealed class FeedPageReader(IKeyValueStore store, KeyRange keys, long r
     private ReadOnlyMemory<byte> _lastKey;
 
     // A server limits a page only by keys, so a client's pages start with one and grow. An embedded store also limits their bytes.
-    private int _pageKeysMax = StoreEnvironment.IsEmbedded(store) ? PageKeysMax : 1;
+    private int _pageKeysMax = StoreContext.Of(store).IsEmbedded ? PageKeysMax : 1;
     private long _bytesPerKey = 1;
     private long _sendingBytes;
 

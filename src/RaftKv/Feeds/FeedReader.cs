@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using RaftKv.Coordination;
 using RaftKv.Watch;
 
 namespace RaftKv;
@@ -14,8 +13,8 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
     // Values that are dropped faster than they can be read would otherwise cause a busy loop of resets.
     private static readonly TimeSpan ResetIntervalMin = TimeSpan.FromSeconds(1);
 
-    private readonly TimeProvider _clock = StoreEnvironment.TimeProviderOf(store);
-    private readonly FeedCursorCodec _codec = new(history, keys, options.ChangesOnly);
+    private readonly TimeProvider _clock = StoreContext.Of(store).Clock;
+    private readonly FeedCursorCodec _codec = new(history, StoreContext.Of(store).KeyPrefix, keys, options.ChangesOnly);
     private FeedPosition _position;
 
     // Why the last watch has ended, or null if the store has ended it.
@@ -31,12 +30,12 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
         IKeyValueStore store, KeyRange keys, string? cursor, FeedOptions options, Action? abortConsumer,
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        TimeProvider clock = StoreEnvironment.TimeProviderOf(store);
+        TimeProvider clock = StoreContext.Of(store).Clock;
         FeedBuffer buffer = new(FeedMemoryBudget.Of(store), abortConsumer);
         for (; ; cursor = null)
         {
             long startedAt = clock.GetTimestamp();
-            HistoryId history = await StoreEnvironment.ReadHistoryIdAsync(store, cancellationToken).ConfigureAwait(false);
+            HistoryId history = await StoreContext.Of(store).ReadHistoryIdAsync(cancellationToken).ConfigureAwait(false);
             FeedReader reader = new(store, keys, options, buffer, history);
             IAsyncEnumerator<FeedEvent> events = reader.ReadUntilGapAsync(cursor, cancellationToken).GetAsyncEnumerator(cancellationToken);
             await using (events.ConfigureAwait(false))
@@ -190,13 +189,13 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
     // A new watch needs the same checks as a cursor, because the store may have been compacted or restored since the last one.
     private async Task RequireResumableAsync(CancellationToken cancellationToken)
     {
-        if (await StoreEnvironment.ReadHistoryIdAsync(store, cancellationToken).ConfigureAwait(false) != history)
+        if (await StoreContext.Of(store).ReadHistoryIdAsync(cancellationToken).ConfigureAwait(false) != history)
             throw new CompactedException(_position.Revision, _position.Revision + 1);
         await ProbeAsync(_position.Revision, cancellationToken).ConfigureAwait(false);
     }
 
     // A cursor identifies the history, the range and the position.
-    private object SharingKeyOf(FeedPosition position) => (store, StoreEnvironment.SharingScopeOf(store), _codec.Encode(position));
+    private object SharingKeyOf(FeedPosition position) => (store, StoreContext.Of(store).SharingScope, _codec.Encode(position));
 
     // Yields false at once, and again after each progress interval. Ends if a batch does not fit into the buffer.
     private async IAsyncEnumerable<bool> WatchWithTicksAsync(long fromRevision, [EnumeratorCancellation] CancellationToken cancellationToken)

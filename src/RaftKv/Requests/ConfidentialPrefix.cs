@@ -8,7 +8,7 @@ namespace RaftKv;
 public sealed class ConfidentialPrefix
 {
     /// <summary>Marks all keys with a prefix as confidential.</summary>
-    /// <param name="prefix">The key prefix. It must not be empty.</param>
+    /// <param name="prefix">The key prefix, including what <see cref="PrefixExtensions.WithPrefix"/> adds. It must not be empty.</param>
     /// <param name="storeKey">The service key of the store. Default null, for the store that is registered without a key.</param>
     public ConfidentialPrefix(string prefix, string? storeKey = null)
     {

@@ -45,4 +45,14 @@ public sealed class PutOptions
     /// </summary>
     /// <value>Default empty. It is ignored in a transaction.</value>
     public ReadOnlyMemory<byte> CachePrefix { get; init; }
+
+    internal PutOptions WithCachePrefix(ReadOnlyMemory<byte> cachePrefix) => new()
+    {
+        ReturnPrevious = ReturnPrevious,
+        Lease = Lease,
+        TimeToLive = TimeToLive,
+        KeepsValue = KeepsValue,
+        KeepsLease = KeepsLease,
+        CachePrefix = cachePrefix,
+    };
 }

@@ -7,11 +7,11 @@ public closed class Operation
     {
     }
 
-    /// <summary>Set if the operation adds a queue item, by the code that has just created the operation.</summary>
-    internal EnqueueMark? Enqueue { get; set; }
+    /// <summary>Set by the feature that has just created the operation.</summary>
+    internal IOperationMark? Mark { get; set; }
 
-    /// <summary>Whether the operation has an <see cref="Enqueue"/> in any branch.</summary>
-    internal bool HasEnqueue => Enqueue is not null || this is TransactionOperation { Transaction.HasEnqueue: true };
+    /// <summary>The first <see cref="Mark"/> of the operation itself or in any branch, or null if there is none.</summary>
+    internal IOperationMark? FirstMark => Mark ?? (this as TransactionOperation)?.Transaction.FirstMark;
 
     /// <summary>Whether the operation contains a put in any branch.</summary>
     internal bool HasPut => this is PutOperation or TransactionOperation { Transaction.HasPut: true };

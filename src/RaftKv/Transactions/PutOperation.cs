@@ -17,6 +17,16 @@ public sealed class PutOperation : Operation
         KeepsLease = options.KeepsLease;
     }
 
+    /// <summary>Returns a put of another key, with the same value and options.</summary>
+    internal PutOperation WithKey(ReadOnlyMemory<byte> key) => new(key, Value, PutOptions.Default)
+    {
+        ReturnPrevious = ReturnPrevious,
+        Lease = Lease,
+        TimeToLive = TimeToLive,
+        KeepsValue = KeepsValue,
+        KeepsLease = KeepsLease,
+    };
+
     /// <summary>The key.</summary>
     public ReadOnlyMemory<byte> Key { get; private set; }
 

@@ -29,10 +29,22 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
             throw new InvalidRequestException(RequestError.Contradiction, "TimeToLive is set, so the put must not set Lease or KeepsLease.");
     }
 
-    public void CheckKey(ReadOnlyMemory<byte> key)
+    public static void CheckKeyNotEmpty(ReadOnlyMemory<byte> key)
     {
         if (key.IsEmpty)
             throw new InvalidRequestException(RequestError.KeyEmpty, "The key is empty; a key must have at least one byte.");
+    }
+
+    public static void CheckNestingDepth(int depth)
+    {
+        if (depth > NestingDepthMax)
+            throw new InvalidRequestException(
+                RequestError.TooManyOperations, $"The transaction exceeds the maximum nesting depth of {NestingDepthMax}.");
+    }
+
+    public void CheckKey(ReadOnlyMemory<byte> key)
+    {
+        CheckKeyNotEmpty(key);
         if (key.Length > keyBytesMax)
         {
             throw new InvalidRequestException(RequestError.KeyTooLong,
@@ -134,9 +146,7 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
 
     private void CheckTransactionLimits(Transaction transaction, int operationsLeft, int depth)
     {
-        if (depth > NestingDepthMax)
-            throw new InvalidRequestException(
-                RequestError.TooManyOperations, $"The transaction exceeds the maximum nesting depth of {NestingDepthMax}.");
+        CheckNestingDepth(depth);
         int longestListLength = Math.Max(transaction.Compares.Count, Math.Max(transaction.Success.Count, transaction.Failure.Count));
         if (longestListLength > operationsLeft)
         {

@@ -33,8 +33,8 @@ public sealed class Transaction
             HasOrdinaryPut |= operation is { HasOrdinaryPut: true };
             HasTimeToLive |= operation is { HasTimeToLive: true };
             ReadsHistory |= operation is { ReadsHistory: true };
-            HasEnqueue |= operation is { HasEnqueue: true };
-            MayNeedPacking |= operation is TransactionOperation { Enqueue: not null };
+            FirstMark ??= operation?.FirstMark;
+            MayNeedPacking |= operation is TransactionOperation { Mark: not null };
         }
         PutBytesMax = Math.Max(SumPutBytes(success), SumPutBytes(failure));
         OptionalPutDepth = Math.Max(OptionalPutDepthOf(success), OptionalPutDepthOf(failure));
@@ -67,10 +67,10 @@ public sealed class Transaction
 
     internal bool HasTimeToLive { get; }
 
-    /// <inheritdoc cref="Operation.HasEnqueue"/>
-    internal bool HasEnqueue { get; }
+    /// <inheritdoc cref="Operation.FirstMark"/>
+    internal IOperationMark? FirstMark { get; }
 
-    /// <summary>Whether a queue item has become a nested transaction, for which a full branch leaves no room.</summary>
+    /// <summary>Whether a marked operation has become a nested transaction, for which a full branch leaves no room.</summary>
     internal bool MayNeedPacking { get; init; }
 
     /// <summary>The most bytes of keys and values that the transaction can put.</summary>
@@ -96,15 +96,18 @@ public sealed class Transaction
     public Transaction Then(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
-        return new Transaction(_compares, EnqueueOrderer.Order([.. _success, .. operations]), _failure);
+        return new Transaction(_compares, Arrange([.. _success, .. operations]), _failure);
     }
 
     /// <summary>Adds operations that run if any condition is false.</summary>
     public Transaction Else(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
-        return new Transaction(_compares, _success, EnqueueOrderer.Order([.. _failure, .. operations]));
+        return new Transaction(_compares, _success, Arrange([.. _failure, .. operations]));
     }
+
+    private static Operation[] Arrange(Operation[] branch) =>
+        Array.Find(branch, static operation => operation?.FirstMark is not null)?.FirstMark!.Arrange(branch) ?? branch;
 
     private static int OptionalPutDepthOf(Operation[] operations)
     {

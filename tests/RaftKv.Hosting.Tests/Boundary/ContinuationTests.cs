@@ -8,7 +8,7 @@ public sealed class ContinuationTests
 {
     private readonly ConcurrentQueue<string> _violations = new();
 
-    public static MatrixTheoryData<string, bool> Cases => new(["embedded", "decorated", "client"], [false, true]);
+    public static MatrixTheoryData<string, bool> Cases => new(["embedded", "decorated", "client", "prefixed", "prefixed decorator"], [false, true]);
 
     [Theory]
     [MemberData(nameof(Cases))]
@@ -21,8 +21,10 @@ public sealed class ContinuationTests
         await using RaftKvClient? client =
             port is null ? null : new(new RaftKvClientOptions { EndPoints = port.Url, RequestTimeout = Until.WaitLimit });
         IKeyValueStore store = (IKeyValueStore?)client ?? member;
-        if (kind == "decorated")
+        if (kind is "decorated" or "prefixed decorator")
             store = new PassThrough(member) { Before = (call, _) => CheckThread($"the decorator's {call}") };
+        if (kind is "prefixed" or "prefixed decorator")
+            store = store.WithPrefix("tenants/7/");
         PublicCalls calls = new(hasContext ? RunUnderBlockedContext : (name, call) => RunWithBlockingContinuation(store, name, call));
 
         await Task.Factory.StartNew(MakeCalls, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);

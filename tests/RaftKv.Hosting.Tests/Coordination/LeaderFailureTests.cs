@@ -147,19 +147,9 @@ public sealed class LeaderFailureTests : IDisposable
     }
 
     // A single member always uses the system clock.
-    private sealed class ClientWithClock(IKeyValueStore store, TimeProvider clock, ILogger logger) : Interposed(store), IRemoteStore
+    private sealed class ClientWithClock(IKeyValueStore store, TimeProvider clock, ILogger logger) : Interposed(store), IStoreContextSource
     {
-        public TimeProvider TimeProvider => clock;
-
-        public ILogger Logger => logger;
-
-        public bool IsClosed => false;
-
-        public bool IsPlainEtcd => false;
-
-        public RestoreRecord LastKnownRestore => default;
-
-        public ValueTask<RestoreRecord> ReadRestoreAsync(CancellationToken cancellationToken) => default;
+        public StoreContext Context => field ??= new FakeClientContext(this, clock, logger);
     }
 
     private sealed class Service(IKeyValueStore store, Func<CancellationToken, Task> work) : LeaderBackgroundService(store)

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging;
 using RaftKv.Calls;
 using RaftKv.Coordination;
 using RaftKv.Transactions;
@@ -7,7 +6,7 @@ using RaftKv.Watch;
 namespace RaftKv.Hosting.Tests.Queues;
 
 /// <summary>Passes for a network client of a simulated member. It records a queue's transactions, and lets a test interfere with them.</summary>
-internal sealed class ScriptedQueueClient(KeyValueStore member) : Interposed(member), IKeyValueStore, IRemoteStore
+internal sealed class ScriptedQueueClient(KeyValueStore member) : Interposed(member), IKeyValueStore, IStoreContextSource
 {
     private static readonly QueueKeyLayout Keys = new(QueueReplicas.Name);
 
@@ -24,25 +23,15 @@ internal sealed class ScriptedQueueClient(KeyValueStore member) : Interposed(mem
 
     public int MergedCount => Sent.Count(static sent => sent is { Completions: > 0, Claims: > 0 });
 
-    public TimeProvider TimeProvider => _member.TimeProvider;
-
-    public ILogger Logger => _member.Logger;
+    public StoreContext Context => field ??= new FakeClientContext(this, _member.TimeProvider, _member.Logger, WriteQueues);
 
     public WriteQueues WriteQueues => _member.WriteQueues;
-
-    public bool IsPlainEtcd => false;
-
-    public bool IsClosed => false;
-
-    public RestoreRecord LastKnownRestore => default;
 
     public static IEnumerable<PutOperation> ClaimsOf(Transaction transaction) =>
         WritesOf(transaction).OfType<PutOperation>().Where(static put => Keys.Claims.FindId(put.Key.Span) is not null);
 
     public static IEnumerable<string> CompletedIdsOf(Transaction transaction) =>
         WritesOf(transaction).OfType<DeleteOperation>().Select(static delete => Keys.Items.FindId(delete.Keys.Start.Span)).OfType<string>();
-
-    public ValueTask<RestoreRecord> ReadRestoreAsync(CancellationToken cancellationToken) => default;
 
     ValueTask<TransactionResult> IKeyValueStore.TransactAsync(Transaction transaction, CancellationToken cancellationToken)
     {

@@ -208,7 +208,7 @@ internal sealed class AdmissionWorld
         RaftKvClientOptions options = new() { EndPoints = "member:1", RequestTimeout = TimeSpan.FromSeconds(TimeoutSeconds) };
         RaftKvClient client = new(options, (_, _) => new DistantServer(this), new ClientScheduler(Cluster), Metrics);
         if (!_hasAdmission)
-            ((IRemoteStore)client).WriteQueues!.Stop();
+            StoreContext.Of(client).WriteQueues!.Stop();
         return client;
     }
 

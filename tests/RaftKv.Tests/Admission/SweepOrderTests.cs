@@ -96,7 +96,7 @@ public sealed class SweepOrderTests
         using CancellationTokenSource waiter = new();
         IKeyValueStore store = isDecorated ? new InterposedClient(sweep.Store) : sweep.Store;
         sweep.World.Run(sweep.Store.Locks.AcquireAsync("job"));
-        Task wait = new CoordinationServices(store, StoreEnvironment.TimeProviderOf(sweep.Store)).Locks
+        Task wait = new CoordinationServices(store, StoreContext.Of(sweep.Store).Clock).Locks
             .AcquireAsync("job", cancellationToken: waiter.Token).AsTask();
         while (sweep.World.Run(sweep.Store.CountAsync(KeyRange.Prefix("job/"))) < 2)
             Assert.False(wait.IsCompleted);

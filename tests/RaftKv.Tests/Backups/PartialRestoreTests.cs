@@ -42,7 +42,7 @@ public sealed class PartialRestoreTests
             async () => await store.Leases.ListAsync(),
             async () => await store.PutAsync("other", ""),
             async () => await store.DeleteAsync("other"),
-            async () => await store.TransactIgnoringResultAsync(Transaction.Always(Operation.Put("other", ""))),
+            async () => await StoreContext.Of(store).Shortcuts!.TransactIgnoringResultAsync(Transaction.Always(Operation.Put("other", ""))),
             async () => await store.CompactAsync(store.Status.Revision),
             async () => await store.Leases.GrantAsync(TimeSpan.FromHours(1)),
             async () => await store.Records.ChangeAsync([new RecordChange { Name = "record" }]),

@@ -27,8 +27,8 @@ public sealed class DecoratorTests
         time.Advance(TimeSpan.FromHours(2));
 
         Assert.NotNull(await decorated.Queues.TakeAsync("mail").AsTask().WaitAsync(OneMember.RequestTime));
-        Assert.Same(time, Assert.IsType<ExceptionCatchingTimeProvider>(StoreEnvironment.CustomLeaseClockOf(decorated)).InnerClock);
-        Assert.Same(store.TimeProvider, StoreEnvironment.TimeProviderOf(decorated));
+        Assert.Same(time, Assert.IsType<ExceptionCatchingTimeProvider>(StoreContext.Of(decorated).CustomLeaseClock).InnerClock);
+        Assert.Same(store.TimeProvider, StoreContext.Of(decorated).Clock);
     }
 
     [Fact]
@@ -39,7 +39,7 @@ public sealed class DecoratorTests
         await using Hold direct = await member.Store.Locks.AcquireAsync("direct", LockTests.TenMinutes);
         Hold held = await decorated.Locks.AcquireAsync("decorated", LockTests.TenMinutes);
 
-        Assert.Equal((await member.Store.Leases.ListAsync()).Order(), member.Store.GetHeldLeaseIds!(10).Order());
+        Assert.Equal((await member.Store.Leases.ListAsync()).Order(), member.Store.Diagnostics.GetHeldLeaseIds!(10).Order());
         ((Recorder)decorated).Calls.Clear();
         await held.DisposeAsync();
 

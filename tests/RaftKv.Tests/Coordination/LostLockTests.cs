@@ -55,7 +55,7 @@ public sealed class LostLockTests
             {
                 Before = call => call == "KeepAlive" && ++renewals % period != 0 ? HangAsync() : Task.CompletedTask,
             };
-            await using LockHandle held = await new CoordinationServices(store, StoreEnvironment.TimeProviderOf(member.Store)).Locks
+            await using LockHandle held = await new CoordinationServices(store, StoreContext.Of(member.Store).Clock).Locks
                 .AcquireAsync("job", new LockOptions { TimeToLive = TimeSpan.FromSeconds(2) });
 
             await member.DelayAsync(45_000_000);
@@ -211,6 +211,6 @@ public sealed class LostLockTests
         (await store.RangeAsync(KeyRange.Prefix("job/"))).Items.Max(pair => pair.CreateRevision);
 
     private static ValueTask<LockHandle> AcquireForTenSecondsAsync(SimulatedMember member, InterposedClient store) =>
-        new CoordinationServices(store, StoreEnvironment.TimeProviderOf(member.Store)).Locks
+        new CoordinationServices(store, StoreContext.Of(member.Store).Clock).Locks
             .AcquireAsync("job", new LockOptions { TimeToLive = TimeSpan.FromSeconds(10) });
 }

@@ -41,7 +41,7 @@ internal sealed class BarrierMonitor(
 
     private async Task RunChecksAsync()
     {
-        StoreEnvironment.EnterSharingScope(store);
+        StoreContext.EnterSharingScope(store);
         TraceSuppressor.Suppress();
         while (TakeNextCheck() is ({ } nextCheck, long arrivalRevision))
         {
@@ -91,7 +91,7 @@ internal sealed class BarrierMonitor(
 
     private async Task WatchMarkerAsync(BarrierProgressMarker marker, long afterRevision)
     {
-        StoreEnvironment.EnterSharingScope(store);
+        StoreContext.EnterSharingScope(store);
         await KeyChangeWaiter.WaitForAnyChangeAsync(store, marker.WatchedKeys, afterRevision, closedToken).InPlace();
     }
 

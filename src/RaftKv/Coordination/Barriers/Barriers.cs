@@ -36,7 +36,7 @@ public sealed class Barriers
         WaitOptions settings = options ?? WaitOptions.Default;
         CoordinationRules.ValidateOptions(settings);
         WaitDeadline deadline = new(_timeProvider, settings.WaitTimeout);
-        (string, int, object) id = (name, participants, StoreEnvironment.SharingScopeOf(_store));
+        (string, int, object) id = (name, participants, StoreContext.Of(_store).SharingScope);
         LocalBarrierParticipants? barrier;
         lock (_lock)
         {

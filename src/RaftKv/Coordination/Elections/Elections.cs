@@ -118,7 +118,7 @@ public sealed class Elections
     // The end is logged when it happens, because the loop body may return much later.
     private async Task LogLeadershipAsync(string candidate, string election, WaitQueueEntry entry)
     {
-        ILogger logger = StoreEnvironment.LoggerOf(_store);
+        ILogger logger = StoreContext.Of(_store).Logger;
         CoordinationLog.LeadershipStarted(logger, candidate, election, entry.CreateRevision);
         TaskCompletionSource<HoldEndReason> ended = new();
         entry.ObserveEnd(election, (_, endReason) => ended.SetResult(endReason));

@@ -12,15 +12,14 @@ internal sealed class LockTelemetry(IKeyValueStore store, TimeProvider timeProvi
     private const int SummaryIntervalsMax = 10;
     private static readonly TimeSpan SummaryInterval = TimeSpan.FromSeconds(1);
 
-    private readonly ILogger _logger = StoreEnvironment.LoggerOf(store);
+    private readonly ILogger _logger = StoreContext.Of(store).Logger;
     private readonly Lock _lock = new();
     private List<string> _examples = [];
     private int _lostCount;
     private Action<string, HoldEndReason>? _onCountedHoldEnded;
     private Action<string, HoldEndReason>? _onUncountedHoldEnded;
 
-    // Null until an embedded store has opened.
-    private LockMetrics? Metrics => StoreEnvironment.EmbeddedStoreOf(store) is { } member ? member.LockMetrics : LockMetrics.OfClients;
+    private LockMetrics? Metrics => StoreContext.Of(store).LockMetrics;
 
     /// <summary>Starts to measure a wait. It counts as failed if the measurement is disposed of without a result.</summary>
     public WaitMeasurement MeasureWait(string holdName) => new(this, holdName, timeProvider);

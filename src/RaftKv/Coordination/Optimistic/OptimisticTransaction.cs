@@ -37,7 +37,7 @@ public sealed class OptimisticTransaction
     // The reads that have met no unknown member, so that a put with the same contract need not look for any.
     private HashSet<(KeyValue Pair, JsonTypeInfo Type)>? _fullyKnownReads;
     private Task<long>? _snapshotRevisionTask;
-    private EnqueueSequence? _itemSequence;
+    private object? _featureState;
     private long? _commitRevision;
     private bool _hasFunctionReturned;
 
@@ -53,14 +53,13 @@ public sealed class OptimisticTransaction
     internal bool IsReadOnly => _writes.Count == 0;
 
     /// <summary>The revision of the commit, or of the snapshot if there are no writes. Null if the commit's response was lost.</summary>
-    internal long? Revision => !IsReadOnly ? _commitRevision : _snapshotRevisionTask is not { } snapshot ? 0
-        : snapshot.IsCompletedSuccessfully ? snapshot.Result : 0;
+    internal long? Revision => !IsReadOnly ? _commitRevision : SnapshotRevision ?? 0;
 
     /// <summary>The revision of the snapshot, or null if no read has returned yet.</summary>
     internal long? SnapshotRevision => _snapshotRevisionTask is not { } snapshot ? null : snapshot.IsCompletedSuccessfully ? snapshot.Result : null;
 
-    /// <summary>The source of the IDs of this attempt's queue items, or null before the first one.</summary>
-    internal EnqueueSequence? ItemSequence => Volatile.Read(ref _itemSequence);
+    /// <summary>What a feature shares between its prepared operations in this attempt, or null before the first one.</summary>
+    internal object? FeatureState => Volatile.Read(ref _featureState);
 
     internal string[] AccessedKeysAndRanges => [.. _reads.Keys.Union(_writes.Keys).Union(_rangeReads.RangeDescriptions)];
 
@@ -333,7 +332,7 @@ public sealed class OptimisticTransaction
         RangeOptions snapshotOptions = new()
         {
             Revision = await revisionTask.InPlace(),
-            Serializable = StoreEnvironment.IsEmbedded(_store),
+            Serializable = StoreContext.Of(_store).IsEmbedded,
             KeysOnly = keysOnly,
             Limit = limit,
         };
@@ -391,15 +390,15 @@ public sealed class OptimisticTransaction
         }
     }
 
-    /// <summary>Sets <see cref="ItemSequence"/> unless it is set, and returns it. With one sequence, the items' keys sort in call order.</summary>
-    internal EnqueueSequence KeepFirstItemSequence(EnqueueSequence sequence) =>
-        Interlocked.CompareExchange(ref _itemSequence, sequence, null) ?? sequence;
+    /// <summary>Sets <see cref="FeatureState"/> unless it is set, and returns it.</summary>
+    internal T KeepFirstFeatureState<T>(T state)
+        where T : class => (T?)Interlocked.CompareExchange(ref _featureState, state, null) ?? state;
 
-    /// <summary>Returns the queue items that were added so far.</summary>
-    internal PreparedEnqueue[] GetEnqueuedItems()
+    /// <summary>Returns the marks of the operations that were prepared so far.</summary>
+    internal TMark[] GetPreparedMarks<TMark>()
     {
         lock (_lock)
-            return [.. (_preparedPuts ?? []).Select(static prepared => prepared.Value.Enqueue?.Item).OfType<PreparedEnqueue>()];
+            return [.. (_preparedPuts ?? []).Select(static prepared => prepared.Value.Mark).OfType<TMark>()];
     }
 
     internal Operation? FindPrepared(string key)

@@ -108,7 +108,7 @@ internal sealed class OptimisticTransactionRunner(
     private TimeSpan RandomBackoff(TimeSpan attemptDuration)
     {
         double maxMillis = Math.Min(Math.Max(1, attemptDuration.TotalMilliseconds) * BackoffMultiplierMax, BackoffMax.TotalMilliseconds);
-        return TimeSpan.FromMilliseconds(maxMillis * (StoreEnvironment.NextRandom(store) & 1023) / 1024);
+        return TimeSpan.FromMilliseconds(maxMillis * (StoreContext.Of(store).NextRandom() & 1023) / 1024);
     }
 
     public static RaftKvException ConflictTimeoutError(string[] keys) => new(

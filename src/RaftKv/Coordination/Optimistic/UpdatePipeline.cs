@@ -83,7 +83,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
 
     private KeyUpdateQueue JoinQueue(string key)
     {
-        object sharingScope = StoreEnvironment.SharingScopeOf(store);
+        object sharingScope = StoreContext.Of(store).SharingScope;
         lock (_lock)
         {
             if (!_updateQueuesByKey.TryGetValue((key, sharingScope), out KeyUpdateQueue? updateQueue))

@@ -65,7 +65,7 @@ public sealed class Partitions
         HoldOptions holdOptions = options ?? HoldOptions.Default;
         Validate(count, holdOptions);
         PartitionSettings settings = new(name, new PartitionKeys(name), count, holdOptions.TimeToLive);
-        await CreateRunner(settings, CallAsync, StoreEnvironment.LoggerOf(_leasePool.Store)).RunAsync(stopping).InPlace();
+        await CreateRunner(settings, CallAsync, StoreContext.Of(_leasePool.Store).Logger).RunAsync(stopping).InPlace();
 
         Task CallAsync(PartitionOwnership partition, CancellationToken lost) =>
             BlockingMethodRunner.RunAsync(_leasePool.TimeProvider, () => work(partition, lost));

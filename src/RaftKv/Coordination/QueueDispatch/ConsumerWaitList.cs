@@ -141,7 +141,7 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
         wakeDispatcher();
         // An idle loop has already sent or declined the completion.
         using ITimer? offerTimer = consumer is { Completion: not null, IsClaiming: false }
-            ? StoreEnvironment.TimeProviderOf(store).CreateTimer(_ => EndOffer(consumer), null, OfferedCompletion.WaitMax, Timeout.InfiniteTimeSpan)
+            ? StoreContext.Of(store).Clock.CreateTimer(_ => EndOffer(consumer), null, OfferedCompletion.WaitMax, Timeout.InfiniteTimeSpan)
             : null;
         return await consumer.Task.InPlace();
     }

@@ -15,7 +15,7 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout k
         : remainingTime > TimeSpan.Zero && remainingTime < CheckInterval ? remainingTime
         : CheckInterval;
 
-    private bool IsPlainEtcd => StoreEnvironment.UnwrapDecorators(context.Store) is IRemoteStore { IsPlainEtcd: true };
+    private bool IsPlainEtcd => StoreContext.Of(context.Store).IsPlainEtcd;
 
     /// <returns>Whether the index has changed.</returns>
     public async ValueTask<bool> ReleaseDueItemsAsync(TimeSpan timeToLive, int batchSizeMax, bool ignoresCheckInterval)
@@ -67,6 +67,6 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout k
 
     // A lease does not count the time that it has spent in a backup, and etcd restarts every lease when its leader changes.
     private bool IsTimedByLease(DelayedItem item) => item.DelayDuration is not null
-        && !StoreEnvironment.LastKnownRestoreOf(context.Store).MayPredateRestore(item.ClaimRevision, view.SyncedRevision)
+        && !StoreContext.Of(context.Store).LastKnownRestore.MayPredateRestore(item.ClaimRevision, view.SyncedRevision)
         && (item.CountsFromCommit || !IsPlainEtcd);
 }

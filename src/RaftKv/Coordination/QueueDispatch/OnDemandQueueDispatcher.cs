@@ -18,7 +18,7 @@ internal sealed class OnDemandQueueDispatcher(QueueContext context, QueueKeyLayo
     protected override bool ShouldEnd => base.ShouldEnd || Context.TimeProvider.GetElapsedTime(_lastUsedAt) >= IdleTimeout || IsCheaperToRestart;
 
     // An application may create a decorator for each call, and never use this loop again. All those loops would process every change of the queue.
-    private bool IsCheaperToRestart => StoreEnvironment.IsDecorated(Context.Store)
+    private bool IsCheaperToRestart => StoreContext.Of(Context.Store).IsDecorated
         && View.ChangeCount - _changeCountAtLastUse > RestartCostInChanges + Math.Max(View.ReadClaimCount, View.ItemIndex.DelayedItems.Count);
 
     protected override async ValueTask<TimeSpan?> RunRoundAsync()

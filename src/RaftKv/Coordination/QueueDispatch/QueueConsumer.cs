@@ -70,7 +70,7 @@ internal sealed class QueueConsumer(QueueDispatcher dispatcher)
                 return null;
             }
             KeyValue? tracePair = Dispatcher.Options.ReadsTraceContext && QueueTracing.HasListeners
-                ? await store.GetAsync(KeyLayout.TraceContextKey(id), StoreEnvironment.IsEmbedded(store) ? LocalReadOptions : null).InPlace()
+                ? await store.GetAsync(KeyLayout.TraceContextKey(id), StoreContext.Of(store).IsEmbedded ? LocalReadOptions : null).InPlace()
                 : null;
             item = new QueueItem(Context, KeyLayout, Dispatcher.Resolver, claimedItem, pair.Value, options)
             {

@@ -96,7 +96,7 @@ internal abstract class QueueDispatcher
     /// <summary>Runs the loop. It does not fail, because it passes every failure to the waiting consumers, or to the observer.</summary>
     public async Task RunAsync()
     {
-        StoreEnvironment.EnterSharingScope(Context.Store);
+        StoreContext.EnterSharingScope(Context.Store);
         TraceSuppressor.Suppress();
         using ReservedSpaceAccessScope reserveScope = new(ReservedSpaceAccessReason.CleanupStep);
         while (!(ShouldEnd && Consumers.TryCloseIfEmpty()))

@@ -20,8 +20,8 @@ internal sealed class QueueHandlerSlot(QueueConsumer consumer, TakeOptions optio
 
     // A decorator must see a completion in its handler's context. Under overload or in a full store, a claim would hold the completion up. And only
     // a completion that goes alone extends the reserve.
-    private bool IsStoreReadyToMerge => !StoreEnvironment.IsDecorated(Store)
-        && StoreEnvironment.WriteQueuesOf(Store) is not { HasWaitingWrites: true } && Store is not KeyValueStore { IsShortOfSpace: true };
+    private bool IsStoreReadyToMerge => StoreContext.Of(Store) is
+        { IsDecorated: false, WriteQueues: not { HasWaitingWrites: true }, Shortcuts: not { IsShortOfSpace: true } };
 
     /// <summary>Returns null if the request was withdrawn, or the dispatcher has stopped.</summary>
     public Task<QueueItem?> TakeAsync() => Interlocked.Exchange(ref _nextItemTask, null) ?? RequestItemAsync(completion: null);

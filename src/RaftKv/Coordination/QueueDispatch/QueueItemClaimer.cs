@@ -14,8 +14,8 @@ internal sealed class QueueItemClaimer(
 
     // The leases for the next transaction. Those of consumers that get no item are kept for another try.
     private readonly List<HeldLease> _spareLeases = [];
-    private readonly string _replicaName = options.ReplicaName ?? (StoreEnvironment.EmbeddedStoreOf(context.Store) is { } member
-        ? $"member {member.Status.NodeId.Value}"
+    private readonly string _replicaName = options.ReplicaName ?? (StoreContext.Of(context.Store).MemberStatus is { } member
+        ? $"member {member.NodeId.Value}"
         : $"{Environment.MachineName}/{Environment.ProcessId}");
 
     private bool _needsNewLeases;

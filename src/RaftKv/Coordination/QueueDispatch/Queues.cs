@@ -234,7 +234,7 @@ public sealed class Queues
         CoordinationRules.ValidateOptions(waitOptions);
         CoordinationRules.ValidatePositiveCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
         WaitDeadline deadline = new(_context.TimeProvider, waitOptions.WaitTimeout);
-        (string, object) consumerKey = (name, StoreEnvironment.SharingScopeOf(_store));
+        (string, object) consumerKey = (name, StoreContext.Of(_store).SharingScope);
         while (true)
         {
             if (!_consumers.TryGetValue(consumerKey, out QueueConsumer? consumer))
@@ -401,7 +401,7 @@ public sealed class Queues
 
     private async Task RunDispatcherAsync((string Name, object SharingScope) consumerKey, QueueConsumer consumer)
     {
-        StoreEnvironment.EnterSharingScope(_store);
+        StoreContext.EnterSharingScope(_store);
         if (consumerKey.SharingScope != _store)
         {
             IEnumerable<QueueConsumer> others = _consumers.Where(entry => entry.Key.Name == consumerKey.Name && entry.Value != consumer)
@@ -417,7 +417,7 @@ public sealed class Queues
     private async ValueTask<T> MakeReadyAsync<T>(string name, string? id, Func<QueueEditor, ValueTask<T>> edit)
     {
         T result = await edit(CreateEditor(name)).InPlace();
-        QueueDispatcher? dispatcher = _consumers.GetValueOrDefault((name, StoreEnvironment.SharingScopeOf(_store)))?.Dispatcher;
+        QueueDispatcher? dispatcher = _consumers.GetValueOrDefault((name, StoreContext.Of(_store).SharingScope))?.Dispatcher;
         if (id is null)
             dispatcher?.InvalidateView();
         else if (result is true)

@@ -39,7 +39,7 @@ internal sealed class ClaimFinder(IKeyValueStore store)
     /// <summary>Returns all running claims, in the order of their IDs.</summary>
     public async ValueTask<Claims> FindRunningAsync(QueueKeyLayout keyLayout, CancellationToken cancellationToken)
     {
-        LastScans lastScanByQueue = _lastScansBySharingScope.GetOrCreateValue(StoreEnvironment.SharingScopeOf(store));
+        LastScans lastScanByQueue = _lastScansBySharingScope.GetOrCreateValue(StoreContext.Of(store).SharingScope);
         bool isIncremental = lastScanByQueue.TryGetValue(keyLayout.QueueName, out (long Revision, string[] RunningIds) last);
         RangeOptions pageOptions = new() { Limit = PageSize, ModRevisionMin = isIncremental ? last.Revision + 1 : 0 };
         Claims claims = [];

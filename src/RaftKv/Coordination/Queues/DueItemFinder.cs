@@ -16,7 +16,7 @@ internal sealed class DueItemFinder
         QueueContext context, QueueKeyLayout keyLayout, CancellationToken cancellationToken)
     {
         DateTimeOffset now = context.Now;
-        LastScans lastScanByQueue = _lastScansBySharingScope.GetOrCreateValue(StoreEnvironment.SharingScopeOf(context.Store));
+        LastScans lastScanByQueue = _lastScansBySharingScope.GetOrCreateValue(StoreContext.Of(context.Store).SharingScope);
         bool isIncremental = lastScanByQueue.TryGetValue(keyLayout.QueueName, out (long Revision, DateTimeOffset NextDueAt) last)
             && now < last.NextDueAt;
         RangeOptions pageOptions = new() { Limit = PageSize, ModRevisionMin = isIncremental ? last.Revision + 1 : 0 };

@@ -64,7 +64,7 @@ internal sealed class GroupBacklogReader(IKeyValueStore store, QueueKeyLayout ke
         KeyRange remainingRange = backlog.AllKeys;
         for (int pageSize = PageSizeMin; ; pageSize = Math.Min(4 * pageSize, PageSizeMax))
         {
-            RangeOptions options = new() { Limit = pageSize, Revision = revision, Serializable = StoreEnvironment.IsEmbedded(store) };
+            RangeOptions options = new() { Limit = pageSize, Revision = revision, Serializable = StoreContext.Of(store).IsEmbedded };
             RangeResult page = await store.RangeAsync(remainingRange, options).InPlace();
             // A later page can have a commit that follows one which the earlier pages have missed.
             firstRevision ??= page.Revision;

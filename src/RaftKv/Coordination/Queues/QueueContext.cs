@@ -9,7 +9,7 @@ namespace RaftKv.Coordination;
 internal sealed record QueueContext(
     IKeyValueStore Store, TimeProvider TimeProvider, LeasePool LeasePool, QueueItemIdGenerator IdGenerator, StoreProbe Probe)
 {
-    private readonly TimeProvider _wallClock = StoreEnvironment.CustomLeaseClockOf(Store) ?? TimeProvider;
+    private readonly TimeProvider _wallClock = StoreContext.Of(Store).CustomLeaseClock ?? TimeProvider;
 
     public PresenceLeasePool PresenceLeases { get; } = new(LeasePool);
 

@@ -129,7 +129,7 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keyLayout
     {
         string key = keyLayout.Items.KeyText(id);
         bool exists = transaction.FindPrepared(key) is { } prepared
-            ? prepared.HasEnqueue
+            ? prepared.FirstMark is EnqueueMark
             : await transaction.ReadAsync(keyLayout.Groups.Values.KeyText(id)).InPlace() is not null;
         if (exists)
             transaction.BufferPrepared(key, CreateCancelItemOperation(id));

@@ -1,5 +1,3 @@
-using RaftKv.Transactions;
-
 namespace RaftKv.Coordination;
 
 /// <summary>Creates item IDs. Those with the same revision sort in the order of the calls.</summary>
@@ -33,5 +31,5 @@ internal sealed class QueueItemIdGenerator(IKeyValueStore store)
     /// <param name="sequence">The result of <see cref="SequenceOf"/>.</param>
     /// <param name="dueAt">When the item was first due.</param>
     public string NextId(EnqueueSequence sequence, DateTimeOffset? dueAt) =>
-        QueueItemIdCodec.Create(sequence.NextPosition(StoreEnvironment.NextRandom(store)), dueAt);
+        QueueItemIdCodec.Create(sequence.NextPosition(StoreContext.Of(store).NextRandom()), dueAt);
 }

@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
@@ -9,7 +8,7 @@ namespace RaftKv.Coordination;
 internal readonly record struct QueuePosition(long Revision, int Index)
 {
     /// <summary>The position as one number. Two items of a group never have the same position.</summary>
-    public long SequenceNumber => (Revision * (PreparedEnqueue.IndexMax + 1L)) + Index;
+    public long SequenceNumber => (Revision * (PreparedQueueItem.IndexMax + 1L)) + Index;
 
     public static int Compare(QueuePosition left, QueuePosition right) =>
         left.Revision == right.Revision ? left.Index.CompareTo(right.Index) : left.Revision.CompareTo(right.Revision);

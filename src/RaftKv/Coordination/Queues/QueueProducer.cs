@@ -19,9 +19,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
     public string QueueName => keyLayout.QueueName;
 
     // A waiting item has no ID yet. Like its future key, a unique placeholder overlaps the ranges around the queue, but no other item.
-    private LazyWriteKeys NewItemKeys => new(
-        keyLayout, static layout => new WriteKeys().Add(
-            ((QueueKeyLayout)layout).Items.SingleKeyRange($"{Interlocked.Increment(ref _lastPlaceholderId):x}")));
+    private LazyWriteKeys NewItemKeys => new(this, static producer => new WriteKeys().Add(((QueueProducer)producer).NextPlaceholder()));
 
     public async ValueTask<string> SendAsync(ReadOnlyMemory<byte> value, QueueDueTime? dueTime, string? group, CancellationToken cancellationToken)
     {
@@ -30,7 +28,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         {
             // The caller may reuse its buffer after the call returns.
             value = value.ToArray();
-            WriteQueues? queues = StoreEnvironment.WriteQueuesOf(context.Store);
+            WriteQueues? queues = StoreContext.Of(context.Store).WriteQueues;
             using AdmissionTicket? ticket = queues is null ? null : await queues.AdmitAsync(value.Length, NewItemKeys, cancellationToken).InPlace();
             ticket?.ShareWithLaterSteps();
             StoreCallDeadline deadline = queues?.Timeout.DeadlineOf(ticket!) ?? default;
@@ -85,10 +83,11 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         TimeSpan delay = dueTime?.Date - context.Now is { Ticks: > 0 } untilDue ? untilDue : dueTime?.Delay ?? TimeSpan.Zero;
         QueueKeyLayout.ValidateDelay(delay);
         cancellationToken.ThrowIfCancellationRequested();
-        if (transaction?.ItemSequence is not { } sequence)
+        if (transaction?.FeatureState is not EnqueueSequence sequence)
         {
             sequence = context.IdGenerator.SequenceOf(transaction?.SnapshotRevision ?? await ReadRevisionAsync(cancellationToken).InPlace());
-            sequence = transaction?.KeepFirstItemSequence(sequence) ?? sequence;
+            // With one sequence for the whole transaction, its items' keys sort in call order.
+            sequence = transaction?.KeepFirstFeatureState(sequence) ?? sequence;
         }
         DateTimeOffset now = context.Now;
         // A date is rounded up to a whole millisecond.
@@ -103,10 +102,13 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         return (id, [new PreparedQueueItem(keyLayout, id, value, tracePut).ToOperation(), .. delayWrites]);
     }
 
+    private KeyRange NextPlaceholder() =>
+        StoreContext.Of(context.Store).KeyPrefix.AddTo(keyLayout.Items.SingleKeyRange($"{Interlocked.Increment(ref _lastPlaceholderId):x}"));
+
     // A far older revision would put the item ahead of a backlog in lists and in the queue's age, and make consumers read further ahead.
     private async ValueTask<long> ReadRevisionAsync(CancellationToken cancellationToken)
     {
-        RangeOptions options = StoreEnvironment.HasRecentCopy(context.Store) ? LocalCountOptions : CountOnlyOptions;
+        RangeOptions options = StoreContext.Of(context.Store).HasRecentCopy ? LocalCountOptions : CountOnlyOptions;
         // Any key gives the revision. This one is within the prefix that the producer needs permission for.
         return (await context.Store.RangeAsync(keyLayout.Items.SingleKeyRange(""), options, cancellationToken).InPlace()).Revision;
     }

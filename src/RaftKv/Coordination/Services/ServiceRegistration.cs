@@ -22,7 +22,7 @@ public sealed class ServiceRegistration : IAsyncDisposable
         IKeyValueStore store, DistributedWaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, TimeProvider timeProvider)
     {
         (_waitQueue, _value, _timeToLive, _timeProvider) = (waitQueue, value, timeToLive, timeProvider);
-        (_logger, _logFilter) = (StoreEnvironment.LoggerOf(store), new StoreFailureLogFilter(store));
+        (_logger, _logFilter) = (StoreContext.Of(store).Logger, new StoreFailureLogFilter(store));
     }
 
     /// <summary>Unregisters the instance.</summary>

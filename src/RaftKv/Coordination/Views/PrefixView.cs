@@ -26,7 +26,7 @@ public sealed class PrefixView<T> : IAsyncDisposable
                 update with { Changes = update.Changes.Select(change => (change.Key[prefix.Length..], change.Pair)) },
                 (name, pair) => ViewItem<T>.Create(name, pair, type, isShared),
                 LogUnreadable),
-            StoreEnvironment.TimeProviderOf(store),
+            StoreContext.Of(store).Clock,
             nameof(PrefixView<>));
     }
 
@@ -83,7 +83,7 @@ public sealed class PrefixView<T> : IAsyncDisposable
     internal static async Task<PrefixView<T>> OpenAsync(
         IKeyValueStore store, string prefix, JsonTypeInfo<T> type, CancellationToken cancellationToken)
     {
-        PrefixView<T> view = new(store, prefix, type, StoreEnvironment.LoggerOf(store));
+        PrefixView<T> view = new(store, prefix, type, StoreContext.Of(store).Logger);
         await view._rangeCache.StartAsync(cancellationToken).InPlace();
         return view;
     }

@@ -7,8 +7,8 @@ namespace RaftKv.Coordination;
 
 /// <summary>Calls a decorator on a thread that it may block, and records which exceptions are the decorator's own.</summary>
 /// <param name="decoratorType">The decorator's type, for the log.</param>
-/// <param name="innermostStore">The store behind all decorators.</param>
-internal sealed class DecoratorInvoker(Type decoratorType, IKeyValueStore innermostStore)
+/// <param name="context">The context of the store behind all decorators.</param>
+internal sealed class DecoratorInvoker(Type decoratorType, StoreContext context)
 {
     private static readonly TimeSpan LogIntervalMin = TimeSpan.FromMinutes(1);
 
@@ -57,13 +57,13 @@ internal sealed class DecoratorInvoker(Type decoratorType, IKeyValueStore innerm
     }
 
     private bool IsFromStore(Exception failure) => failure is ObjectDisposedException
-        ? innermostStore is not (KeyValueStore { IsClosed: false } or IRemoteStore { IsClosed: false })
+        ? context.MayBeClosed
         : failure is RaftKvException or InvalidRequestException or CompactedException or FutureRevisionException or StorageException;
 
     private void LogUnlessRecent(Exception failure)
     {
-        if (_logLimiter.TryAcquire(StoreEnvironment.TimeProviderOf(innermostStore)))
-            CoordinationLog.DecoratorFailed(StoreEnvironment.LoggerOf(innermostStore), decoratorType.Name, failure);
+        if (_logLimiter.TryAcquire(context.Clock))
+            CoordinationLog.DecoratorFailed(context.Logger, decoratorType.Name, failure);
     }
 
     private readonly struct LeaveLibraryThreadAwaiter(ApplicationCodeKind kind) : INotifyCompletion

@@ -111,7 +111,7 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     /// <summary>Behind a decorator, continues the calling <c>async</c> method in the holder's context. Returns whether that is a change.</summary>
     public bool TrySwitchToHolderContext()
     {
-        if (!StoreEnvironment.IsDecorated(store) || _holderContext is null || _holderContext == ExecutionContext.Capture())
+        if (!StoreContext.Of(store).IsDecorated || _holderContext is null || _holderContext == ExecutionContext.Capture())
             return false;
         ExecutionContext.Restore(_holderContext);
         return true;

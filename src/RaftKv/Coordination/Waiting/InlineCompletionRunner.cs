@@ -14,7 +14,7 @@ internal static class InlineCompletionRunner
     /// <summary>Runs a completion with an argument, which saves a closure.</summary>
     public static void RunAsLibraryThread<T>(IKeyValueStore store, T argument, Action<T> complete)
     {
-        using DedicatedThreadContext.SynchronizationContextScope scope = StoreEnvironment.TimeProviderOf(store).MarkAsLibraryThread();
+        using DedicatedThreadContext.SynchronizationContextScope scope = StoreContext.Of(store).Clock.MarkAsLibraryThread();
         complete(argument);
     }
 }

@@ -20,8 +20,8 @@ internal sealed class IsolatedDecorator : IKeyValueStoreDecorator, ILeases
     private IsolatedDecorator(IKeyValueStore decorator)
     {
         _decorator = decorator;
-        InnerStore = StoreEnvironment.UnwrapDecorators(decorator);
-        _invoker = new DecoratorInvoker(decorator.GetType(), InnerStore);
+        InnerStore = StoreContext.UnwrapDecorators(decorator);
+        _invoker = new DecoratorInvoker(((decorator as PrefixedStore)?.Inner ?? decorator).GetType(), StoreContext.Of(InnerStore));
     }
 
     /// <summary>The store behind all decorators. It is read once, because their properties are application code too.</summary>
@@ -29,8 +29,8 @@ internal sealed class IsolatedDecorator : IKeyValueStoreDecorator, ILeases
 
     public ILeases Leases => this;
 
-    /// <summary>Returns a store of the library as it is, and for any other store always the same wrapper.</summary>
-    public static IKeyValueStore Around(IKeyValueStore store) => store is KeyValueStore or IRemoteStore or IsolatedDecorator
+    /// <summary>Returns a store that runs no application code as it is, and for any other store always the same wrapper.</summary>
+    public static IKeyValueStore Around(IKeyValueStore store) => store is IStoreContextSource { Context.IsDecorated: false } or IsolatedDecorator
         ? store
         : Instances.GetValue(store, static decorator => new IsolatedDecorator(decorator));
 

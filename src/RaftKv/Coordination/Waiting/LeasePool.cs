@@ -117,7 +117,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
 
     /// <summary>Revokes a lease that is no longer renewed. A decorator may rename keys, so behind one the revocation counts as all keys.</summary>
     public ValueTask RevokeAsync(long id, IReadOnlyList<KeyRange> keys) =>
-        store is KeyValueStore member ? member.RevokeWithKnownKeysAsync(id, keys) : store.Leases.RevokeAsync(id);
+        StoreContext.Of(store).Shortcuts is { } shortcuts ? shortcuts.RevokeWithKnownKeysAsync(id, keys) : store.Leases.RevokeAsync(id);
 
     // The lease has no keys, so nobody needs to wait for its end.
     private async Task RevokeSurplusAsync(HeldLease lease)

@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Keeps one instance for each group of callers that may share it (<see cref="StoreEnvironment.SharingScopeOf"/>).</summary>
+/// <summary>Keeps one instance for each group of callers that may share it (<see cref="StoreContext.SharingScope"/>).</summary>
 internal sealed class PerSharingScope<T>(IKeyValueStore store, Func<T> create)
     where T : class
 {
@@ -16,10 +16,11 @@ internal sealed class PerSharingScope<T>(IKeyValueStore store, Func<T> create)
     {
         get
         {
-            object scope = StoreEnvironment.SharingScopeOf(store);
-            if (scope == store)
+            StoreContext context = StoreContext.Of(store);
+            object scope = context.SharingScope;
+            if (!context.IsDecorated)
                 return (T)_instances.GetValue(scope, _ => create());
-            // A context can outlive the store. A strong value would then keep the store, and through it this table, alive.
+            // An execution context can outlive the store. A strong value would then keep the store, and through it this table, alive.
             WeakReference slot = (WeakReference)_instances.GetValue(scope, static _ => new WeakReference(null));
             lock (_lock)
                 return (T)(slot.Target ??= create());

@@ -24,7 +24,7 @@ internal sealed class RestoredLeaseVerifier(IKeyValueStore store, TimeProvider t
     {
         if (pairs.Count == 0)
             return true;
-        RestoreRecord restore = await StoreEnvironment.ReadRestoreAsync(store, cancellationToken).InPlace();
+        RestoreRecord restore = await StoreContext.Of(store).ReadRestoreAsync(cancellationToken).InPlace();
         long[] unconfirmedLeaseIds = [.. pairs.Where(MayPredateRestore).Select(static pair => pair.Lease).Distinct()];
         await Task.WhenAll(unconfirmedLeaseIds.Select(leaseId => WaitForRenewalOrExpiryAsync(leaseId, restore, revision, cancellationToken)))
             .InPlace();

@@ -6,7 +6,7 @@ internal sealed class StoreFailureLogFilter(IKeyValueStore store)
     // The messages of transient failures vary during one outage, so they all count as this reason.
     private const string TransientReason = "";
 
-    private readonly StartupGracePeriod _startupGrace = new(StoreEnvironment.TimeProviderOf(store));
+    private readonly StartupGracePeriod _startupGrace = new(StoreContext.Of(store).Clock);
     private string? _lastLoggedReason;
 
     /// <param name="failure">The failure.</param>

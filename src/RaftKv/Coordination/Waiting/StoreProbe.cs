@@ -48,7 +48,7 @@ internal sealed class StoreProbe(IKeyValueStore store, TimeProvider timeProvider
 
         async Task SendSharedAsync()
         {
-            StoreEnvironment.EnterSharingScope(store);
+            StoreContext.EnterSharingScope(store);
             await InPlaceTask.Delay(delay, timeProvider).InPlace();
             bool isAvailable = await SendAsync(key, needsSpace).InPlace();
             lock (_lock)

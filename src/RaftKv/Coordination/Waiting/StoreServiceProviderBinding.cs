@@ -10,7 +10,7 @@ internal sealed record StoreServiceProviderBinding(IServiceProvider Services, st
     private static readonly ConditionalWeakTable<IKeyValueStore, StoreServiceProviderBinding> BindingsByStore = [];
 
     public static StoreServiceProviderBinding? Find(IKeyValueStore store) =>
-        BindingsByStore.TryGetValue(StoreEnvironment.UnwrapDecorators(store), out StoreServiceProviderBinding? binding) ? binding : null;
+        BindingsByStore.TryGetValue(StoreContext.Of(store).Origin, out StoreServiceProviderBinding? binding) ? binding : null;
 
     public T BindTo<T>(T store)
         where T : IKeyValueStore

@@ -236,12 +236,11 @@ internal sealed class WaitQueueEntry
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<bool> DeleteWithoutResultAsync(Transaction deleteTransaction)
     {
-        // This shortcut is not part of IKeyValueStore, so it would bypass a decorator.
-        if (Store is not KeyValueStore embeddedStore)
+        if (StoreContext.Of(Store).Shortcuts is not { } shortcuts)
             return await TryDeleteAsync(deleteTransaction).InPlace();
         try
         {
-            await embeddedStore.TransactIgnoringResultAsync(deleteTransaction).InPlace();
+            await shortcuts.TransactIgnoringResultAsync(deleteTransaction).InPlace();
             return true;
         }
         catch (RaftKvException failure) when (failure is { Error: RaftKvError.Busy, Outcome: WriteOutcome.NotApplied })

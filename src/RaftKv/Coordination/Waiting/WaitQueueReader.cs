@@ -23,7 +23,7 @@ internal sealed class WaitQueueReader(IKeyValueStore store, string name)
     /// <summary>Selects the pairs that belong to this wait queue, even if they were read without values.</summary>
     public async ValueTask<List<KeyValue>> SelectContendersAsync(RangeResult page, CancellationToken cancellationToken)
     {
-        if (StoreEnvironment.IsEmbedded(store) || page.Items.Any(static pair => pair.Lease != 0)
+        if (StoreContext.Of(store).IsEmbedded || page.Items.Any(static pair => pair.Lease != 0)
             || !page.Items.Any(pair => IsDirectChildKey(pair) && LockKeyMatcher.HasLockKeyName(pair)))
         {
             return [.. page.Items.Where(IsWaiterOrHolderKey)];

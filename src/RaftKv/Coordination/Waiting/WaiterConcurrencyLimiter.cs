@@ -22,7 +22,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
     /// <param name="rule">Determines whether the caller may write its key together with other callers.</param>
     /// <param name="cancellationToken">Cancels the wait for a decorator.</param>
     public ValueTask<WaiterPermit> EnqueueAsync(string name, AcquisitionRule rule, CancellationToken cancellationToken) =>
-        StoreEnvironment.IsDecorated(store) ? EnqueueByRouteAsync(name, rule, cancellationToken) : new(Enqueue(name, null, rule));
+        StoreContext.Of(store).IsDecorated ? EnqueueByRouteAsync(name, rule, cancellationToken) : new(Enqueue(name, null, rule));
 
     /// <summary>Changes a caller's queue under the lock, and then notifies the callers that the change has admitted or refused.</summary>
     public void Update<T>(WaiterPermit permit, T argument, Action<WaiterPermitQueue, WaiterPermit, T> change)
@@ -44,7 +44,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
 
     public void LeaveRouter(string name)
     {
-        if (!StoreEnvironment.IsDecorated(store))
+        if (!StoreContext.Of(store).IsDecorated)
             return;
         lock (_lock)
         {
@@ -82,7 +82,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
             WaiterPermit permit = new(this, queue)
             {
                 IsExclusive = rule == AcquisitionRule.Exclusive,
-                NeedsSlot = rule.HolderLimit is not null && StoreEnvironment.IsDecorated(store),
+                NeedsSlot = rule.HolderLimit is not null && StoreContext.Of(store).IsDecorated,
             };
             queue.Add(permit);
             return permit;

@@ -36,7 +36,7 @@ internal sealed class WaiterRouter(IKeyValueStore store, string name)
             StoreRoute? route = await FindRouteAsync(cancellationToken).OrCanceled(cancellationToken).InPlace();
             if (!turn.IsCompleted)
             {
-                await new WaitDeadline(StoreEnvironment.TimeProviderOf(store), OrderWaitMax)
+                await new WaitDeadline(StoreContext.Of(store).Clock, OrderWaitMax)
                     .WaitAsync(token => new ValueTask(turn.OrCanceled(token)), cancellationToken).InPlace();
             }
             turn = Task.CompletedTask;

@@ -1,4 +1,4 @@
-namespace RaftKv.Transactions;
+namespace RaftKv.Coordination;
 
 /// <summary>Rising positions for the IDs of queue items that begin with one revision. It is thread-safe.</summary>
 /// <remarks>Many processes can read the same revision. Each of their sequences starts at a random position, so the IDs still differ.</remarks>

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
+using RaftKv.Transactions;
 
-namespace RaftKv.Transactions;
+namespace RaftKv.Coordination;
 
 /// <summary>Makes the queue items of one branch record the order of their operations, which the store does not keep.</summary>
 /// <remarks>It runs when a transaction is built, so a decorator that copies operations sees the final writes (docs/internals/queues.md).</remarks>
@@ -19,8 +20,8 @@ internal sealed class EnqueueOrderer
         int count = 0;
         foreach (Operation operation in branch)
         {
-            count += operation is not { HasEnqueue: true } ? 0
-                : operation.Enqueue is null or { Index: 0, OpensGroup: true, AddsItem: true, SiblingIds: null } ? 1
+            count += operation?.FirstMark is null ? 0
+                : operation.Mark is null or EnqueueMark { Index: 0, OpensGroup: true, AddsItem: true, SiblingIds: null } ? 1
                 : 2;
         }
         // A single item needs no order, and a nested transaction has ordered its own items.
@@ -49,7 +50,7 @@ internal sealed class EnqueueOrderer
     private void FindGroups(Operation operation, int position, bool isNested)
     {
         RuntimeHelpers.EnsureSufficientExecutionStack();
-        if (operation is { Enqueue: { AddsItem: true, Item: { Group: { } name } item } })
+        if (operation is { Mark: EnqueueMark { AddsItem: true, Item: { Group: { } name } item } })
         {
             if (_groups.TryGetValue((item.QueueName, name), out GroupState? group))
                 group.SpansOperations |= position != group.FirstPosition;
@@ -57,7 +58,7 @@ internal sealed class EnqueueOrderer
                 _groups.Add((item.QueueName, name), group = new GroupState(item, position, isNested));
             group.ItemIds.Add(item.Id);
         }
-        else if (operation is TransactionOperation { Enqueue: null, HasEnqueue: true, Transaction: var nested })
+        else if (operation is TransactionOperation { Mark: null, FirstMark: not null, Transaction: var nested })
         {
             foreach (Operation inner in nested.Success.Concat(nested.Failure))
                 FindGroups(inner, position, isNested: true);
@@ -66,11 +67,12 @@ internal sealed class EnqueueOrderer
 
     private Operation[] Rewrite(IReadOnlyList<Operation> operations) =>
     [
-        .. operations.Where(operation => operation?.Enqueue is not { AddsItem: false } opening || GroupOf(opening.Item) is { KeepsOpenings: true })
+        .. operations
+            .Where(operation => operation?.Mark is not EnqueueMark { AddsItem: false } opening || GroupOf(opening.Item) is { KeepsOpenings: true })
             .Select(operation => operation switch
             {
-                { Enqueue: { AddsItem: true } mark } => Rewrite(operation, mark),
-                TransactionOperation { Enqueue: null, HasEnqueue: true, Transaction: var nested } =>
+                { Mark: EnqueueMark { AddsItem: true } mark } => Rewrite(operation, mark),
+                TransactionOperation { Mark: null, FirstMark: not null, Transaction: var nested } =>
                     Operation.Nested(new Transaction([.. nested.Compares], Rewrite(nested.Success), Rewrite(nested.Failure))),
                 _ => operation,
             }),
@@ -79,10 +81,10 @@ internal sealed class EnqueueOrderer
     // The index grows only where the IDs do not give the order, or a group's numbers would repeat. So most items need none.
     private Operation Rewrite(Operation operation, EnqueueMark mark)
     {
-        (PreparedEnqueue item, GroupState? group, int index) = (mark.Item, GroupOf(mark.Item), 0);
+        (PreparedQueueItem item, GroupState? group, int index) = (mark.Item, GroupOf(mark.Item), 0);
         if (_lastItemByQueue.TryGetValue(item.QueueName, out (string Id, int Index) last))
             index = string.CompareOrdinal(item.Id, last.Id) < 0 || group?.LastIndex == last.Index ? last.Index + 1 : last.Index;
-        if (index > PreparedEnqueue.IndexMax)
+        if (index > PreparedQueueItem.IndexMax)
         {
             throw new InvalidRequestException(
                 RequestError.TooManyOperations, $"The transaction adds too many items to the queue '{item.QueueName}'. Split it.");
@@ -96,10 +98,10 @@ internal sealed class EnqueueOrderer
             : item.ToOperation(index, opensGroup, siblingIds);
     }
 
-    private GroupState? GroupOf(PreparedEnqueue item) => item.Group is null ? null : _groups.GetValueOrDefault((item.QueueName, item.Group));
+    private GroupState? GroupOf(PreparedQueueItem item) => item.Group is null ? null : _groups.GetValueOrDefault((item.QueueName, item.Group));
 
     // A nested item may not run, so it cannot open the group for the items outside its transaction.
-    private sealed record GroupState(PreparedEnqueue FirstItem, int FirstPosition, bool IsFirstNested)
+    private sealed record GroupState(PreparedQueueItem FirstItem, int FirstPosition, bool IsFirstNested)
     {
         public bool SpansOperations { get; set; }
 
