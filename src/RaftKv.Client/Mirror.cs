@@ -30,7 +30,7 @@ public sealed class Mirror : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(range);
-        WatchedRangeCache<MirrorView> cache = new(store, range, ApplyUpdate, TimeProvider.System, nameof(Mirror));
+        WatchedRangeCache<MirrorView> cache = new(store, range, ApplyUpdate, nameof(Mirror));
         await cache.StartAsync(cancellationToken).ConfigureAwait(false);
         return new Mirror(cache);
     }

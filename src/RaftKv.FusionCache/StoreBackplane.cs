@@ -21,7 +21,6 @@ internal sealed partial class StoreBackplane(
 {
     private static readonly TimeSpan ConnectTimeMax = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan StuckWatchCheckInterval = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan ReconnectDelay = TimeSpan.FromMilliseconds(250);
 
     private readonly CancellationTokenSource _stoppingSource = new();
 
@@ -35,6 +34,9 @@ internal sealed partial class StoreBackplane(
     // The revision up to which all notifications were received, or null before the first connection.
     private long? _receivedUpToRevision;
     private long? _lastResumeRevision;
+
+    // The revision of the notification that the last check has seen.
+    private long _expectedRevision;
 
     /// <summary>Installs this backplane in the cache. Waits briefly for the store, so that a normal start does not have to reset the cache.</summary>
     public void AttachToCache()
@@ -101,35 +103,42 @@ internal sealed partial class StoreBackplane(
         byte[] key = await GetChannelKeyAsync().ConfigureAwait(false);
         string? lastLoggedError = null;
         StartupGracePeriod startupGrace = new(time);
-        while (!_stoppingSource.IsCancellationRequested)
+        FollowerOptions options = new(time, ShouldRetry)
         {
-            try
-            {
-                RangeResult initialRead = await store.RangeAsync(
-                    KeyRange.Single(key), cancellationToken: _stoppingSource.Token).ConfigureAwait(false);
-                bool isReconnection = !_connectedBeforeFirstUse.TrySetResult(true);
-                long startRevision = await ChooseStartRevisionAsync(initialRead, isReconnection, subscription).ConfigureAwait(false);
-                lastLoggedError = null;
-                await subscription.ConnectHandlerAsync!(new BackplaneConnectionInfo(isReconnection)).ConfigureAwait(false);
-                await RunWatchAsync(key, startRevision, subscription).ConfigureAwait(false);
-            }
-            catch (Exception failure)
-            {
-                // An embedded store closes before the services are disposed.
-                if (_stoppingSource.IsCancellationRequested || StoreContext.Of(store) is { IsEmbedded: true, MayBeClosed: true })
-                    return;
-                if (failure.Message != lastLoggedError && !startupGrace.Excuses(failure))
-                    LogInterrupted(logger, cache.CacheName, lastLoggedError = failure.Message);
-            }
-            await Task.Delay(ReconnectDelay, time, _stoppingSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            IsSmall = true,
+            IncludePrevious = true,
+            Check = (StuckWatchCheckInterval, token => IsWatchStuckAsync(key, token)),
+        };
+        RangeFollower follower = new(store, KeyRange.Single(key), options, _stoppingSource.Token);
+        // Every failure is retried, so this throws only when the cache or its store has closed.
+        await follower.RunAsync(update => update.Events is { } events ? ReceiveAsync(events, subscription) : ConnectAsync(update))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        async ValueTask ConnectAsync(RangeUpdate read)
+        {
+            bool isReconnection = !_connectedBeforeFirstUse.TrySetResult(true);
+            follower.ResumeAfter(await ChooseStartRevisionAsync(read, isReconnection, subscription).ConfigureAwait(false));
+            lastLoggedError = null;
+            _expectedRevision = 0;
+            await subscription.ConnectHandlerAsync!(new BackplaneConnectionInfo(isReconnection)).ConfigureAwait(false);
+        }
+
+        bool ShouldRetry(Exception failure)
+        {
+            // An embedded store closes before the services are disposed.
+            if (StoreContext.Of(store) is { IsEmbedded: true, MayBeClosed: true })
+                return false;
+            if (failure.Message != lastLoggedError && !startupGrace.Excuses(failure))
+                LogInterrupted(logger, cache.CacheName, lastLoggedError = failure.Message);
+            return true;
         }
     }
 
     // Resumes after the last received notification, or else resets the cache. Each position is tried only once: if the watch makes no progress, the
     // history is compacted, belongs to another cluster, or cannot be watched.
-    private async Task<long> ChooseStartRevisionAsync(RangeResult initialRead, bool isReconnection, BackplaneSubscriptionOptions subscription)
+    private async Task<long> ChooseStartRevisionAsync(RangeUpdate initialRead, bool isReconnection, BackplaneSubscriptionOptions subscription)
     {
-        KeyValue? storedPair = initialRead.Items.SingleOrDefault();
+        KeyValue? storedPair = initialRead.Changes.SingleOrDefault().Pair;
         bool hasMissedMessages = _receivedUpToRevision is null ? isReconnection : !HaveSameRevisionAndValue(storedPair, _lastReceivedPair);
         if (hasMissedMessages && storedPair?.ModRevision > _receivedUpToRevision && _lastResumeRevision != _receivedUpToRevision)
             return (_lastResumeRevision = _receivedUpToRevision).Value;
@@ -141,59 +150,38 @@ internal sealed partial class StoreBackplane(
         return initialRead.Revision;
     }
 
-    // Returns or throws when the watch can no longer be trusted.
-    private async Task RunWatchAsync(byte[] key, long revision, BackplaneSubscriptionOptions subscription)
+    private async ValueTask ReceiveAsync(IReadOnlyList<WatchEvent> events, BackplaneSubscriptionOptions subscription)
     {
-        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(_stoppingSource.Token);
-        Task[] tasks = [DetectStuckWatchAsync(key, linkedSource.Token), ReceiveAsync(key, revision, subscription, linkedSource.Token)];
-        Task completedTask = await Task.WhenAny(tasks).ConfigureAwait(false);
-        await linkedSource.CancelAsync().ConfigureAwait(false);
-        await Task.WhenAll(tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await completedTask.ConfigureAwait(false);
-    }
-
-    private async Task ReceiveAsync(byte[] key, long revision, BackplaneSubscriptionOptions subscription, CancellationToken token)
-    {
-        WatchOptions options = new() { FromRevision = revision + 1, IncludePrevious = true };
-        await foreach (WatchBatch batch in store.WatchAsync(KeyRange.Single(key), options, token).ConfigureAwait(false))
+        foreach (WatchEvent change in events)
         {
-            foreach (WatchEvent change in batch.Events)
+            // Reset if the previous value is not the last one received, as when a watch resumes on a cluster with another history.
+            if (HaveSameRevisionAndValue(change.Previous, _lastReceivedPair) && ParseMessage(change.Current) is { } message)
             {
-                // Reset if the previous value is not the last one received, as when a watch resumes on a cluster with another history.
-                if (HaveSameRevisionAndValue(change.Previous, _lastReceivedPair) && ParseMessage(change.Current) is { } message)
-                {
-                    await invalidator.InvalidateFactoriesAsync(message).ConfigureAwait(false);
-                    await tagInitializer.EnsureEntryIfTagKeyAsync(message.CacheKey!).ConfigureAwait(false);
-                    // Use the local time. FusionCache compares it with its entries' timestamps, which all come from the local clock if there is no
-                    // second level.
-                    if (!cache.HasDistributedCache)
-                        message.Timestamp = TimeProvider.System.GetUtcNow().UtcTicks;
-                    await subscription.IncomingMessageHandlerAsync!(message).ConfigureAwait(false);
-                }
-                else
-                {
-                    await InvalidateLocalCacheAsync(subscription).ConfigureAwait(false);
-                }
-                (_lastReceivedPair, _receivedUpToRevision) = (change.Current, change.Revision);
+                await invalidator.InvalidateFactoriesAsync(message).ConfigureAwait(false);
+                await tagInitializer.EnsureEntryIfTagKeyAsync(message.CacheKey!).ConfigureAwait(false);
+                // Use the local time. FusionCache compares it with its entries' timestamps, which all come from the local clock if there is no
+                // second level.
+                if (!cache.HasDistributedCache)
+                    message.Timestamp = TimeProvider.System.GetUtcNow().UtcTicks;
+                await subscription.IncomingMessageHandlerAsync!(message).ConfigureAwait(false);
             }
+            else
+            {
+                await InvalidateLocalCacheAsync(subscription).ConfigureAwait(false);
+            }
+            (_lastReceivedPair, _receivedUpToRevision) = (change.Current, change.Revision);
         }
     }
 
-    // Polls the key to detect a stuck watch. A watch reports no error if its member is partitioned, or if the cluster lost its data and restarted at
-    // a lower revision.
-    private async Task DetectStuckWatchAsync(byte[] key, CancellationToken token)
+    // A newer notification has one interval to arrive.
+    private async Task<bool> IsWatchStuckAsync(byte[] key, CancellationToken token)
     {
-        using PeriodicTimer timer = new(StuckWatchCheckInterval, time);
-        for (long expectedRevision = 0; await timer.WaitForNextTickAsync(token).ConfigureAwait(false);)
-        {
-            await _outbox.ResendFailedAsync().ConfigureAwait(false);
-            KeyValue? receivedPair = _lastReceivedPair;
-            KeyValue? storedPair = await store.GetAsync(key, cancellationToken: token).ConfigureAwait(false);
-            (long receivedRevision, long storedRevision) = (receivedPair?.ModRevision ?? 0, storedPair?.ModRevision ?? 0);
-            if (receivedRevision < expectedRevision || (storedRevision <= receivedRevision && !HaveSameRevisionAndValue(storedPair, receivedPair)))
-                return;
-            expectedRevision = storedRevision;
-        }
+        await _outbox.ResendFailedAsync().ConfigureAwait(false);
+        KeyValue? receivedPair = _lastReceivedPair;
+        KeyValue? storedPair = await store.GetAsync(key, cancellationToken: token).ConfigureAwait(false);
+        (long receivedRevision, long storedRevision) = (receivedPair?.ModRevision ?? 0, storedPair?.ModRevision ?? 0);
+        return receivedRevision < Interlocked.Exchange(ref _expectedRevision, storedRevision)
+            || (storedRevision <= receivedRevision && !HaveSameRevisionAndValue(storedPair, receivedPair));
     }
 
     private async Task InvalidateLocalCacheAsync(BackplaneSubscriptionOptions subscription, bool shouldLog = true)

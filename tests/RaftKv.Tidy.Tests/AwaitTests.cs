@@ -13,7 +13,7 @@ public sealed class AwaitTests
     [
         // These call the application's functions, JSON converters, event handlers or streams.
         "OptimisticTransactionRunner", "OptimisticTransaction.GetAsync", "UpdatePipeline", "WatchedRangeCache", "LeaderChangedDispatcher",
-        "StoreSnapshotCopy", "JsonExtensions", "RangeLoad",
+        "StoreSnapshotCopy", "JsonExtensions", "RangeLoad", "RangeFollower", "WatchReader",
         "KeyValueStore.BackupAsync", "SupervisedLoop.InvokeAsync", "PartitionRun.CallAsync", "BlockingMethodRunner",
 
         // These read the history for watches, which must not delay the apply thread.
@@ -40,8 +40,8 @@ public sealed class AwaitTests
 
     private static readonly string[] MayCancelDelay =
     [
-        // These continue on the thread pool anyway.
-        "OptimisticTransactionRunner", "WatchedRangeCache",
+        // This continues on the thread pool anyway.
+        "OptimisticTransactionRunner",
 
         // This releases a long timer for which nothing waits any more.
         "ErasureConditionWaiter",

@@ -3,7 +3,6 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Primitives;
-using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
 using RaftKv.Node.Telemetry;
 using RaftKv.Watch;
@@ -21,6 +20,7 @@ internal sealed class LiveSettingsWatcher(
     private readonly KeyRange _watchedRange = KeyRange.Prefix(prefix);
     private readonly StartupGracePeriod _startupGrace = new(StoreContext.Of(store).Clock);
     private readonly SemaphoreSlim _publisherLock = new(1);
+    private readonly Dictionary<string, KeyValue> _pairsByKey = [];
 
     // The revision up to which the publisher has seen all changes that it needs.
     private long _processedRevision;
@@ -53,16 +53,13 @@ internal sealed class LiveSettingsWatcher(
         }
     }
 
-    private Task DelayRetryAsync(CancellationToken stoppingToken) =>
-        CoordinationRules.DelayRetryAsync(StoreContext.Of(store).Clock, stoppingToken);
-
     // A member that is still catching up receives old changes through its watch, as if they were new.
     private async Task FindStartRevisionAsync(CancellationToken stoppingToken)
     {
         if (StoreContext.Of(store).MemberStatus is not { IsReady: false })
             return;
         Volatile.Write(ref _startRevision, long.MaxValue);
-        while (true)
+        for (RetryBackoff backoff = new(StoreContext.Of(store).Clock); ;)
         {
             try
             {
@@ -77,7 +74,7 @@ internal sealed class LiveSettingsWatcher(
             catch (Exception failure) when (TransientFailureClassifier.IsRequestFailure(failure))
             {
                 // The member itself reports that it has no quorum.
-                await DelayRetryAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await backoff.DelayAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -110,60 +107,41 @@ internal sealed class LiveSettingsWatcher(
         // and nobody could correct the key. The wait is bounded, because a service may block startup until a setting arrives.
         using (CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(appStarted, stoppingToken))
             await Task.Delay(StartupWaitMax, TimeProvider.System, linkedSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        for (bool allowsStaleRead = true; ;)
+        try
         {
-            try
-            {
-                await LoadAndWatchAsync(allowsStaleRead, stoppingToken).ConfigureAwait(false);
-            }
-            catch (CompactedException)
-            {
-                // The watch fell behind a compaction. Reload all settings, but not from a proxy's cache, which would repeat the revision.
-                allowsStaleRead = false;
-            }
-            catch (Exception error) when (stoppingToken.IsCancellationRequested || TransientFailureClassifier.IsStoreClosed(error))
-            {
-                if (!stoppingToken.IsCancellationRequested)
-                    HostingLog.SettingsEnded(logger, error.Message);
-                return;
-            }
-            catch (Exception failure) when (TransientFailureClassifier.IsRequestFailure(failure))
-            {
-                if (!_startupGrace.Excuses(failure))
-                    HostingLog.SettingsUnread(logger, failure.Message);
-                await DelayRetryAsync(stoppingToken).ConfigureAwait(false);
-            }
+            // Stale settings are acceptable at first, and are available without a quorum.
+            FollowerOptions options = new(StoreContext.Of(store).Clock, ShouldRetry) { AllowsStaleRead = true };
+            await new RangeFollower(store, _watchedRange, options, stoppingToken).RunAsync(update => PublishAsync(update, stoppingToken))
+                .ConfigureAwait(false);
+        }
+        catch (Exception error) when (stoppingToken.IsCancellationRequested || TransientFailureClassifier.IsStoreClosed(error))
+        {
+            if (!stoppingToken.IsCancellationRequested)
+                HostingLog.SettingsEnded(logger, error.Message);
         }
     }
 
-    // Starts with a serializable read. Stale settings are acceptable at first, and are available without a quorum.
-    private async Task LoadAndWatchAsync(bool allowsStaleRead, CancellationToken stoppingToken)
+    private bool ShouldRetry(Exception failure)
     {
-        RangeResult rangeResult = await store.RangeAsync(
-            _watchedRange, new RangeOptions { Serializable = allowsStaleRead }, stoppingToken).ConfigureAwait(false);
-        Dictionary<string, KeyValue> pairs = [];
-        foreach (KeyValue pair in rangeResult.Items)
-            pairs[KeyToBase64(pair.Key)] = pair;
-        await PublishAsync(pairs, rangeResult.Revision, events: null, stoppingToken).ConfigureAwait(false);
-
-        WatchOptions watchOptions = new() { FromRevision = rangeResult.Revision + 1 };
-        await foreach (WatchBatch batch in store.WatchAsync(_watchedRange, watchOptions, stoppingToken).ConfigureAwait(false))
-        {
-            foreach (WatchEvent change in batch.Events)
-            {
-                if (change.Current is { } current)
-                    pairs[KeyToBase64(current.Key)] = current;
-                else
-                    pairs.Remove(KeyToBase64(change.Key));
-            }
-            await PublishAsync(pairs, batch.Revision, batch.Events, stoppingToken).ConfigureAwait(false);
-        }
+        bool retries = TransientFailureClassifier.IsRequestFailure(failure) && !TransientFailureClassifier.IsStoreClosed(failure);
+        if (retries && !_startupGrace.Excuses(failure))
+            HostingLog.SettingsUnread(logger, failure.Message);
+        return retries;
     }
 
-    private async Task PublishAsync(
-        Dictionary<string, KeyValue> pairs, long revision, IReadOnlyList<WatchEvent>? events, CancellationToken stoppingToken)
+    private async ValueTask PublishAsync(RangeUpdate update, CancellationToken stoppingToken)
     {
-        StoredSettings stored = new(prefix, pairs.Values, events is [.., var last] ? last.Revision : revision);
+        (long revision, IEnumerable<(string, KeyValue?)> changes, IReadOnlyList<WatchEvent>? events) = update;
+        if (update.ReplacesAll)
+            _pairsByKey.Clear();
+        foreach ((string key, KeyValue? pair) in changes)
+        {
+            if (pair is null)
+                _pairsByKey.Remove(key);
+            else
+                _pairsByKey[key] = pair;
+        }
+        StoredSettings stored = new(prefix, _pairsByKey.Values, events is [.., var last] ? last.Revision : revision);
         long firstRevision = events is [var first, ..] ? first.Revision : _processedRevision + 1;
         SettingsHistory history = new(store, stored, firstRevision, events, stoppingToken)
         {
@@ -181,9 +159,6 @@ internal sealed class LiveSettingsWatcher(
         if (history.Failure is { } failure)
             throw failure;
         _processedRevision = revision;
-        catchUpTracker.RecordPublished(revision, pairs.Count);
+        catchUpTracker.RecordPublished(revision, _pairsByKey.Count);
     }
-
-    // Uses base64, because different keys that are not valid UTF-8 can decode to the same text.
-    private static string KeyToBase64(ReadOnlyMemory<byte> key) => Convert.ToBase64String(key.Span);
 }

@@ -201,7 +201,6 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
     private async IAsyncEnumerable<bool> WatchWithTicksAsync(long fromRevision, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         yield return false;
-        using CancellationTokenSource stopSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         ProgressDemand demand = new();
         WatchOptions watchOptions = new()
         {
@@ -212,21 +211,19 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
             BatchBytesMax = BatchBytesMax,
             BufferBudget = buffer,
         };
-        IAsyncEnumerator<WatchBatch> batches = store.WatchAsync(keys, watchOptions, stopSource.Token).GetAsyncEnumerator(stopSource.Token);
-        Task<bool>? nextBatch = null;
-        try
+        WatchReader watch = new(store, keys, watchOptions, cancellationToken);
+        await using (watch.ConfigureAwait(false))
         {
             bool hasDemanded = false;
             for (Task tick = InPlaceTask.Delay(options.ProgressInterval / 2, _clock); ;)
             {
-                nextBatch ??= batches.MoveNextAsync().AsTaskInPlace();
-                await InPlaceTask.WhenAny(nextBatch, tick).ConfigureAwait(false);
-                if (nextBatch.IsCompleted)
+                await InPlaceTask.WhenAny(watch.Next, tick).ConfigureAwait(false);
+                if (watch.Next.IsCompleted)
                 {
-                    _overflow = nextBatch.Exception?.InnerException as WatchOverflowException;
-                    if (_overflow is not null || !await nextBatch.ConfigureAwait(false) || !TryHold(batches.Current))
+                    _overflow = watch.Next.Exception?.InnerException as WatchOverflowException;
+                    if (_overflow is not null || !TryHold(await watch.Next.ConfigureAwait(false)))
                         yield break;
-                    nextBatch = null;
+                    watch.Advance();
                     yield return true;
                 }
                 if (!tick.IsCompleted)
@@ -243,21 +240,13 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
                 demand.RemoveWaiter();
             }
         }
-        finally
-        {
-            // An enumerator cannot be disposed while it waits.
-            Cancel(stopSource);
-            await (nextBatch ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await batches.DisposeAsync().ConfigureAwait(false);
-        }
-
-        // CancelAsync would run the callbacks on the thread pool.
-        static void Cancel(CancellationTokenSource source) => source.Cancel();
     }
 
     // The batch stays in the budget until the next one arrives, because the watch refers to it for that long.
-    private bool TryHold(WatchBatch batch)
+    private bool TryHold(WatchBatch? batch)
     {
+        if (batch is null)
+            return false;
         if (!buffer.TryHold(new FeedChunk(batch.Events, batch.Revision)))
             _overflow = new WatchOverflowException(isBacklog: false);
         return _overflow is null;

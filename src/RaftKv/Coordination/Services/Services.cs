@@ -41,8 +41,18 @@ public sealed class Services
     /// <summary>Lists the instances of a service, in the order in which they registered.</summary>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
-    public async ValueTask<IReadOnlyList<ServiceInstance>> ListAsync(string name, CancellationToken cancellationToken = default) =>
-        (await ReadInstancesAsync(WaitQueueOf(name), cancellationToken).InPlace()).Instances;
+    public async ValueTask<IReadOnlyList<ServiceInstance>> ListAsync(string name, CancellationToken cancellationToken = default)
+    {
+        DistributedWaitQueue waitQueue = WaitQueueOf(name);
+        while (true)
+        {
+            RangeResult rangeResult = await _store.RangeAsync(
+                waitQueue.Reader.Keys, new RangeOptions { SortBy = SortBy.CreateRevision }, cancellationToken).InPlace();
+            KeyValue[] instances = [.. rangeResult.Items.Where(waitQueue.Reader.IsWaiterOrHolderKey)];
+            if (await _restoredLeaseVerifier.WaitForUnconfirmedLeasesAsync(instances, rangeResult.Revision, cancellationToken).InPlace())
+                return [.. instances.Select(static pair => new ServiceInstance(pair))];
+        }
+    }
 
     /// <summary>Yields the current instances of a service, and again after each change. Changes in quick succession may be combined.</summary>
     /// <param name="name">The service's name.</param>
@@ -70,51 +80,57 @@ public sealed class Services
             .WaitEntry!;
     }
 
+    private static List<ServiceInstance> Apply(RangeUpdate update, List<ServiceInstance> known, DistributedWaitQueue waitQueue)
+    {
+        SortedDictionary<ReadOnlyMemory<byte>, KeyValue?> changed = new(KeyBytesComparer.Instance);
+        foreach (WatchEvent change in update.Events ?? [])
+            changed[change.Key] = change.Current;
+        List<ServiceInstance> instances = new(known.Count + changed.Count);
+        instances.AddRange(update.ReplacesAll ? [] : known.Where(instance => !changed.ContainsKey(instance.Pair.Key)));
+        IEnumerable<KeyValue?> written = update.ReplacesAll ? update.Changes.Select(static change => change.Pair) : changed.Values;
+        instances.AddRange(written.OfType<KeyValue>().Where(waitQueue.Reader.IsWaiterOrHolderKey).Select(static pair => new ServiceInstance(pair)));
+        instances.Sort(static (left, right) => left.Since.CompareTo(right.Since));
+        return instances;
+    }
+
+    private static async ValueTask<RangeUpdate> ReadUpdateAsync(RangeFollower follower)
+    {
+        try
+        {
+            return await follower.NextAsync().InPlace();
+        }
+        catch (ObjectDisposedException disposedException) when (TransientFailureClassifier.IsStoreClosed(disposedException))
+        {
+            throw KeyChangeWaiter.StoreClosedError(disposedException);
+        }
+        finally
+        {
+            // An open watch would queue each change for a slow caller.
+            await follower.CloseWatchAsync().InPlace();
+        }
+    }
+
     // Resumes on the thread pool, because the caller's code follows each await.
     private async IAsyncEnumerable<IReadOnlyList<ServiceInstance>> ObserveAsync(
         DistributedWaitQueue waitQueue, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        (List<ServiceInstance> Instances, long Revision) known = ([], 0);
-        for (WatchBatch? changes = null; ;)
+        FollowerOptions options = new(_timeProvider, static failure => failure is RaftKvException && TransientFailureClassifier.IsTransient(failure))
         {
-            known = await CoordinationRules.RetryTransientFailuresAsync(
-                () => changes is null
-                    ? ReadInstancesAsync(waitQueue, cancellationToken)
-                    : ApplyChangesAsync(waitQueue, known.Instances, changes, cancellationToken),
-                _timeProvider, cancellationToken).ConfigureAwait(false);
-            yield return known.Instances.AsReadOnly();
-            changes = await KeyChangeWaiter.WaitForChangeOrRetryAsync(
-                _store, waitQueue.Reader.Keys, known.Revision, _timeProvider, cancellationToken).ConfigureAwait(false);
-        }
-    }
-
-    private async ValueTask<(List<ServiceInstance> Instances, long Revision)> ApplyChangesAsync(
-        DistributedWaitQueue waitQueue, List<ServiceInstance> known, WatchBatch changes, CancellationToken cancellationToken)
-    {
-        SortedDictionary<ReadOnlyMemory<byte>, KeyValue?> changed = new(KeyBytesComparer.Instance);
-        foreach (WatchEvent change in changes.Events)
-            changed[change.Key] = change.Current;
-        List<ServiceInstance> instances = new(known.Count + changed.Count);
-        instances.AddRange(known.Where(instance => !changed.ContainsKey(instance.Pair.Key)));
-        foreach (KeyValue pair in changed.Values.OfType<KeyValue>().Where(waitQueue.Reader.IsWaiterOrHolderKey))
-            instances.Add(new ServiceInstance(pair));
-        instances.Sort(static (left, right) => left.Since.CompareTo(right.Since));
-        List<KeyValue> pairs = instances.ConvertAll(static instance => instance.Pair);
-        return await _restoredLeaseVerifier.WaitForUnconfirmedLeasesAsync(pairs, changes.Revision, cancellationToken).InPlace()
-            ? (instances, changes.Revision)
-            : await ReadInstancesAsync(waitQueue, cancellationToken).InPlace();
-    }
-
-    private async ValueTask<(List<ServiceInstance> Instances, long Revision)> ReadInstancesAsync(
-        DistributedWaitQueue waitQueue, CancellationToken cancellationToken)
-    {
-        while (true)
+            IsSmall = true,
+        };
+        RangeFollower follower = new(_store, waitQueue.Reader.Keys, options, cancellationToken);
+        for (List<ServiceInstance> instances = []; ;)
         {
-            RangeResult rangeResult = await _store.RangeAsync(
-                waitQueue.Reader.Keys, new RangeOptions { SortBy = SortBy.CreateRevision }, cancellationToken).InPlace();
-            KeyValue[] instances = [.. rangeResult.Items.Where(waitQueue.Reader.IsWaiterOrHolderKey)];
-            if (await _restoredLeaseVerifier.WaitForUnconfirmedLeasesAsync(instances, rangeResult.Revision, cancellationToken).InPlace())
-                return ([.. instances.Select(pair => new ServiceInstance(pair))], rangeResult.Revision);
+            RangeUpdate update = await ReadUpdateAsync(follower).ConfigureAwait(false);
+            instances = Apply(update, instances, waitQueue);
+            List<KeyValue> pairs = instances.ConvertAll(static instance => instance.Pair);
+            bool isConfirmed = await CoordinationRules.RetryTransientFailuresAsync(
+                () => _restoredLeaseVerifier.WaitForUnconfirmedLeasesAsync(pairs, update.Revision, cancellationToken), _timeProvider,
+                cancellationToken).ConfigureAwait(false);
+            if (isConfirmed)
+                yield return instances.AsReadOnly();
+            else
+                follower.Reload();
         }
     }
 

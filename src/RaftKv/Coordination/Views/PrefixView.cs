@@ -26,7 +26,6 @@ public sealed class PrefixView<T> : IAsyncDisposable
                 update with { Changes = update.Changes.Select(change => (change.Key[prefix.Length..], change.Pair)) },
                 (name, pair) => ViewItem<T>.Create(name, pair, type, isShared),
                 LogUnreadable),
-            StoreContext.Of(store).Clock,
             nameof(PrefixView<>));
     }
 

@@ -2,11 +2,12 @@ using RaftKv.Watch;
 
 namespace RaftKv;
 
-/// <summary>Merges a read of a range with a watch that started before it, so that the read may outlast the history. Not thread-safe.</summary>
+/// <summary>Merges a read of a range with a watch that started before it, so that the read may outlast the history.</summary>
 /// <remarks>
 /// After a compaction, the read continues at a newer revision, so its pages can be ahead of the watch. A page that has a later put shows that by
 /// the put's revision. A page that lacks a key because of a later deletion leaves fewer keys than the watch has counted. In both cases, the watch
 /// has an event to come. Otherwise the merged pairs are exactly the range at the watch's revision, so no progress report is needed.
+/// Pages and batches may be added concurrently, but not during <see cref="TryMerge"/>.
 /// </remarks>
 /// <param name="startRevision">The revision after which the watch starts.</param>
 /// <param name="startCount">The number of keys at that revision.</param>
@@ -69,7 +70,7 @@ internal sealed class RangeLoad(long startRevision, long startCount)
         }
         _changes.Clear();
         return isOneRevision || (newestPut <= _watchedRevision && pairs.Count == _watchedCount)
-            ? new RangeUpdate(_watchedRevision, pairs.Select(static pair => (pair.Key, (KeyValue?)pair.Value)), ReplacesAll: true)
+            ? new RangeUpdate(_watchedRevision, pairs.Select(static pair => (pair.Key, (KeyValue?)pair.Value)), Events: null)
             : null;
     }
 

@@ -1,7 +1,0 @@
-namespace RaftKv;
-
-/// <summary>What brings a copy of a range to a revision.</summary>
-/// <param name="Revision">The revision.</param>
-/// <param name="Changes">The changes in order. A null pair is a deletion.</param>
-/// <param name="ReplacesAll">Whether the changes are all pairs of the range, so that any other key is gone.</param>
-internal readonly record struct RangeUpdate(long Revision, IEnumerable<(string Key, KeyValue? Pair)> Changes, bool ReplacesAll);
