@@ -8,11 +8,9 @@ namespace RaftKv.Etcd.Users;
 /// Logs one warning if the API is open to unauthenticated clients. It checks after the application has started and the store is open.
 /// </summary>
 internal sealed class UnprotectedApiWarningService(
-    KeyValueStore store, AuthStore authStore, IServiceProvider services, IHostApplicationLifetime lifetime, TimeProvider time,
+    KeyValueStore store, AuthStore authStore, IServiceProvider services, IHostApplicationLifetime lifetime,
     GuardedLogger<EtcdApiOptions> logger) : BackgroundService
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
-
     /// <summary>Whether a port serves clients without certificates, and the operator should know that.</summary>
     public bool HasOpenPort { get; set; }
 
@@ -24,7 +22,7 @@ internal sealed class UnprotectedApiWarningService(
             await applicationStarted.Task.WaitAsync(stoppingToken).ConfigureAwait(false);
         if (!HasOpenPort || services.GetService<IHostEnvironment>()?.IsDevelopment() == true)
             return;
-        while (!store.Completion.IsCompleted)
+        for (RetryBackoff backoff = new(store.TimeProvider); !store.Completion.IsCompleted;)
         {
             try
             {
@@ -41,7 +39,7 @@ internal sealed class UnprotectedApiWarningService(
             catch (RaftKvException)
             {
                 // The store reports its own failures, so just retry.
-                await Task.Delay(RetryDelay, time, stoppingToken).ConfigureAwait(false);
+                await backoff.DelayAsync(stoppingToken).ConfigureAwait(false);
             }
         }
     }

@@ -128,6 +128,7 @@ internal sealed class JobExecutor(
     // Returns when someone else has written or deleted the state, so that the attempt can no longer commit.
     private async Task WaitUntilFencedAsync(long fencingToken, Action<JobKeysSnapshot> onJobKeysChanged, CancellationToken cancellationToken)
     {
+        RetryBackoff backoff = new(StoreContext.Of(store).Clock);
         for (long seenRevision = fencingToken; !cancellationToken.IsCancellationRequested;)
         {
             try
@@ -143,7 +144,7 @@ internal sealed class JobExecutor(
             catch (Exception failure) when (TransientFailureClassifier.IsRequestFailure(failure))
             {
                 // A short outage must not end the run. A lasting one ends the registration, and the scheduler reports it.
-                await Task.Delay(StoreProbe.RetryInterval, StoreContext.Of(store).Clock, CancellationToken.None).ConfigureAwait(false);
+                await backoff.DelayAsync(CancellationToken.None).ConfigureAwait(false);
             }
         }
     }

@@ -65,7 +65,7 @@ internal sealed class JobScheduler(
         using ReservedSpaceAccessScope reserveScope = new(ReservedSpaceAccessReason.CleanupStep);
         LogSchedule();
         using CancellationTokenSource drainOrStopSource = CancellationTokenSource.CreateLinkedTokenSource(drainingToken, stoppingToken);
-        while (!drainingToken.IsCancellationRequested && !stoppingToken.IsCancellationRequested)
+        for (RetryBackoff backoff = new(_storeClock); !drainingToken.IsCancellationRequested && !stoppingToken.IsCancellationRequested;)
         {
             try
             {
@@ -80,8 +80,7 @@ internal sealed class JobScheduler(
             catch (Exception failure)
             {
                 ReportFailure(failure);
-                await Task.Delay(RetryInterval, _storeClock, CancellationToken.None).WaitAsync(drainOrStopSource.Token)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await backoff.DelayAsync(drainOrStopSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

@@ -32,7 +32,7 @@ internal sealed class PartitionHost
     public async Task RunAsync(CancellationToken stoppingToken, CancellationToken abortToken)
     {
         (_probe, _abortToken) = (CoordinationServices.GetOrCreateFor(_store).Probes.Current, abortToken);
-        while (!stoppingToken.IsCancellationRequested)
+        for (RetryBackoff backoff = new(Runner.Context.Clock); !stoppingToken.IsCancellationRequested;)
         {
             try
             {
@@ -42,7 +42,7 @@ internal sealed class PartitionHost
             {
                 // An operator can correct the cause, such as a missing permission.
                 Runner.Context.RecordWrite(failure);
-                await CoordinationRules.DelayRetryAsync(Runner.Context.Clock, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await backoff.DelayAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

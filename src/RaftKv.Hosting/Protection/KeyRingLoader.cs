@@ -18,7 +18,6 @@ namespace RaftKv.Hosting.Protection;
 /// </summary>
 internal sealed class KeyRingLoader(IServiceProvider services) : IStartupFilter
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan OutageWaitMax = TimeSpan.FromSeconds(5);
 
     // The store's RequestTimeout normally ends the first attempt much earlier.
@@ -83,10 +82,10 @@ internal sealed class KeyRingLoader(IServiceProvider services) : IStartupFilter
             if (services.GetRequiredService<IOptions<KeyManagementOptions>>().Value.XmlRepository is DataProtectionKeyRepository repository)
             {
                 _reader = reader = repository.Reader;
-                while (!await TryLoadAsync(reader, stopping).ConfigureAwait(false))
+                for (RetryBackoff backoff = new(reader.StoreClock); !await TryLoadAsync(reader, stopping).ConfigureAwait(false);)
                 {
                     _firstAttempt.TrySetResult();
-                    await Task.Delay(RetryDelay, TimeProvider.System, stopping).ConfigureAwait(false);
+                    await backoff.DelayAsync(stopping).ConfigureAwait(false);
                 }
             }
             _notLoadedReason = null;

@@ -21,6 +21,8 @@ internal sealed class KeyRingReader(IKeyValueStore store, string prefix, TimePro
 
     public TimeSpan RequestTimeout => StoreContext.Of(store).RequestTimeout;
 
+    public TimeProvider StoreClock => StoreContext.Of(store).Clock;
+
     /// <summary>Whether the keys were preloaded so long ago that web requests are treated like any other caller.</summary>
     public bool IsStartupOver
     {

@@ -36,13 +36,13 @@ internal sealed class QueueWorker<T>(
         await Task.WhenAll(
             Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(consumer, stoppingToken, abortToken))).ConfigureAwait(false);
         // Without a quorum, the dispatcher's last request must not hold up the shutdown. Its keys then expire.
-        await Task.WhenAny(dispatchTask, DelayRetryAsync()).ConfigureAwait(false);
+        await Task.WhenAny(dispatchTask, Task.Delay(StoreProbe.RetryInterval, _clock, CancellationToken.None)).ConfigureAwait(false);
     }
 
     private async Task ConsumeAsync(QueueConsumer consumer, CancellationToken stoppingToken, CancellationToken abortToken)
     {
         QueueHandlerSlot slot = new(consumer, _takeOptions, isOnlySlot: options.ConcurrencyMax == 1, stoppingToken);
-        while (slot.HasRequestedItem || !stoppingToken.IsCancellationRequested)
+        for (RetryBackoff backoff = new(_clock); slot.HasRequestedItem || !stoppingToken.IsCancellationRequested;)
         {
             try
             {
@@ -56,7 +56,7 @@ internal sealed class QueueWorker<T>(
             catch (Exception failure)
             {
                 Monitor.LogStoreFailure(failure);
-                await DelayRetryAsync().WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await backoff.DelayAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -196,6 +196,4 @@ internal sealed class QueueWorker<T>(
             QueueLog.Failed(logger, item.Id, queueName, item.Attempt, delay, outcome.Failure!);
         await item.AbandonAsync(delay, outcome.Reason, CancellationToken.None).ConfigureAwait(false);
     }
-
-    private Task DelayRetryAsync() => Task.Delay(StoreProbe.RetryInterval, _clock, CancellationToken.None);
 }

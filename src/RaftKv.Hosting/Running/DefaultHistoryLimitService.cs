@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using RaftKv.Coordination;
 using RaftKv.Node.Telemetry;
 
 namespace RaftKv.Hosting.Running;
@@ -21,7 +20,9 @@ internal sealed class DefaultHistoryLimitService(KeyValueStore? store) : Backgro
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         TraceSuppressor.Suppress();
-        while (store is { Completion.IsCompleted: false } && !stoppingToken.IsCancellationRequested)
+        if (store is null)
+            return;
+        for (RetryBackoff backoff = new(store.TimeProvider); !store.Completion.IsCompleted && !stoppingToken.IsCancellationRequested;)
         {
             try
             {
@@ -34,7 +35,7 @@ internal sealed class DefaultHistoryLimitService(KeyValueStore? store) : Backgro
             catch (RaftKvException)
             {
                 // Retry without logging. The store itself reports why it is unavailable, and warns if its history stays unbounded.
-                await CoordinationRules.DelayRetryAsync(store.TimeProvider, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await backoff.DelayAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

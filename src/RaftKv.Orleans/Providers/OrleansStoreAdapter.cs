@@ -15,8 +15,6 @@ namespace RaftKv.Orleans.Providers;
 /// </summary>
 internal sealed partial class OrleansStoreAdapter(IServiceProvider services, RaftKvProviderOptions options)
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
-
     /// <summary>The store itself, for the steps of <see cref="RetryWhileUnavailableAsync"/>.</summary>
     public IKeyValueStore Store { get; } = services.GetRequiredKeyedService<IKeyValueStore>(options.StoreKey);
 
@@ -49,6 +47,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
         TimeSpan timeout = MembershipOptions.MaxJoinAttemptTime;
         long startTimestamp = TimeProvider.System.GetTimestamp();
         StartupGracePeriod startupGrace = new(TimeProvider.System);
+        RetryBackoff backoff = new(StoreContext.Of(Store).Clock);
         for (string? loggedReason = null; ;)
         {
             try
@@ -68,7 +67,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
                 if (reason != loggedReason && !startupGrace.Excuses(failure))
                     LogWaiting(Logger, loggedReason = reason);
             }
-            await Task.Delay(RetryDelay, TimeProvider.System, cancellationToken).ConfigureAwait(false);
+            await backoff.DelayAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 

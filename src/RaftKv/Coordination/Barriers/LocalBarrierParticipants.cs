@@ -179,6 +179,7 @@ internal sealed class LocalBarrierParticipants
     {
         Transaction leaveTransaction = Transaction.When(Compare.ModRevision(registration.Key).Equal(registration.ArrivalRevision))
             .Then(Operation.Delete(registration.Key));
+        RetryBackoff backoff = new(_timeProvider);
         for (WaitDeadline deadline = new(_timeProvider, registration.HeldLease.TimeToLive); ;)
         {
             try
@@ -188,7 +189,7 @@ internal sealed class LocalBarrierParticipants
             }
             catch (Exception failure) when (TransientFailureClassifier.IsDecoratorFailure(failure) && !deadline.IsExpired)
             {
-                await CoordinationRules.DelayRetryAsync(_timeProvider, registration.HeldLease.InternalLostToken).InPlace();
+                await backoff.DelayAsync(registration.HeldLease.InternalLostToken).InPlace();
             }
         }
     }

@@ -67,6 +67,7 @@ public sealed class Elections
         DistributedWaitQueue waitQueue, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         long lastYieldedModRevision = 0;
+        RetryBackoff backoff = new(_timeProvider);
         while (true)
         {
             (KeyValue? leaderPair, long revision) = await CoordinationRules.RetryTransientFailuresAsync(
@@ -78,7 +79,14 @@ public sealed class Elections
             }
             // While there is a leader, changes of the other candidates' keys do not matter.
             KeyRange watchedKeys = leaderPair is null ? waitQueue.Reader.Keys : KeyRange.Single(leaderPair.Key);
-            await KeyChangeWaiter.WaitForChangeOrRetryAsync(_store, watchedKeys, revision, _timeProvider, cancellationToken).ConfigureAwait(false);
+            try
+            {
+                await KeyChangeWaiter.WaitForChangeAsync(_store, watchedKeys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
+            }
+            catch (RaftKvException failure) when (TransientFailureClassifier.IsOutage(failure))
+            {
+                await backoff.DelayAsync(cancellationToken).ConfigureAwait(false);
+            }
         }
     }
 

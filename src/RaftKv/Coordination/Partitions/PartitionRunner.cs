@@ -54,7 +54,7 @@ internal sealed class PartitionRunner(PartitionContext context)
     // The lease is new, and never returns to the pool, so that a delayed claim cannot attach a key to another hold's lease.
     private async Task<HeldLease?> GrantLeaseAsync(CancellationToken stopping)
     {
-        while (!stopping.IsCancellationRequested)
+        for (RetryBackoff backoff = new(context.Clock); !stopping.IsCancellationRequested;)
         {
             try
             {
@@ -68,7 +68,7 @@ internal sealed class PartitionRunner(PartitionContext context)
             {
                 context.RecordWrite(failure);
             }
-            await CoordinationRules.DelayRetryAsync(context.Clock, stopping).WhenEnded().InPlace();
+            await backoff.DelayAsync(stopping).WhenEnded().InPlace();
         }
         return null;
     }

@@ -54,12 +54,12 @@ internal sealed class PartitionSession
         Task watchTask = WatchAsync();
         try
         {
-            while (!_endedSource.IsCancellationRequested)
+            for (RetryBackoff backoff = new(_context.Clock); !_endedSource.IsCancellationRequested;)
             {
                 if (await TryReconcileAsync().InPlace())
                     await _wakeSignal.WaitAsync(timeout: null).InPlace();
                 else
-                    await CoordinationRules.DelayRetryAsync(_context.Clock, _endedSource.Token).WhenEnded().InPlace();
+                    await backoff.DelayAsync(_endedSource.Token).WhenEnded().InPlace();
             }
         }
         finally

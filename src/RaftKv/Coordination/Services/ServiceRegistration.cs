@@ -52,7 +52,7 @@ public sealed class ServiceRegistration : IAsyncDisposable
     private async ValueTask<WaitQueueEntry> RegisterWithRetriesAsync()
     {
         _logFilter.Reset();
-        while (true)
+        for (RetryBackoff backoff = new(_timeProvider); ;)
         {
             try
             {
@@ -64,7 +64,7 @@ public sealed class ServiceRegistration : IAsyncDisposable
                 if (_logFilter.ShouldLog(failure))
                     CoordinationLog.RegistrationDelayed(_logger, _waitQueue.Name, failure.Message);
             }
-            await CoordinationRules.DelayRetryAsync(_timeProvider, _stopSource.Token).InPlace();
+            await backoff.DelayAsync(_stopSource.Token).InPlace();
         }
     }
 

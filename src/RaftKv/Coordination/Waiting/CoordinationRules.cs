@@ -9,8 +9,6 @@ internal static class CoordinationRules
     // A crashed holder blocks the others for this long, so a larger value is a mistake.
     private static readonly TimeSpan TimeToLiveMax = TimeSpan.FromDays(1);
 
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
-
     /// <summary>Validates the time to live and the wait timeout.</summary>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public static void ValidateOptions(HoldOptions options)
@@ -45,15 +43,11 @@ internal static class CoordinationRules
         };
     }
 
-    /// <summary>Waits between two attempts.</summary>
-    public static Task DelayRetryAsync(TimeProvider timeProvider, CancellationToken cancellationToken) =>
-        InPlaceTask.Delay(RetryDelay, timeProvider).OrCanceled(cancellationToken);
-
     /// <summary>Retries a request after a delay, for as long as it fails with a transient error.</summary>
     public static async ValueTask<T> RetryTransientFailuresAsync<T>(
         Func<ValueTask<T>> request, TimeProvider timeProvider, CancellationToken cancellationToken)
     {
-        while (true)
+        for (RetryBackoff? backoff = null; ;)
         {
             cancellationToken.ThrowIfCancellationRequested();
             try
@@ -62,7 +56,7 @@ internal static class CoordinationRules
             }
             catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(failure))
             {
-                await DelayRetryAsync(timeProvider, cancellationToken).InPlace();
+                await (backoff ??= new RetryBackoff(timeProvider)).DelayAsync(cancellationToken).InPlace();
             }
         }
     }

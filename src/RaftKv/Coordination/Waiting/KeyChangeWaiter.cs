@@ -13,22 +13,28 @@ internal static class KeyChangeWaiter
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RaftKvException">The store was closed, or its member has stopped with a fault.</exception>
     public static async ValueTask WaitForChangeAsync(
-        IKeyValueStore store, KeyRange keys, long afterRevision, bool onlyDeletes, CancellationToken cancellationToken) =>
-        await ReadNextChangesAsync(store, keys, afterRevision, onlyDeletes, cancellationToken).InPlace();
-
-    /// <summary>Like <see cref="WaitForChangeAsync"/>, but if an outage ends the watch, it returns when the caller should read again.</summary>
-    /// <returns>The next changes, or null if the caller must read again to find them.</returns>
-    public static async ValueTask<WatchBatch?> WaitForChangeOrRetryAsync(
-        IKeyValueStore store, KeyRange keys, long afterRevision, TimeProvider timeProvider, CancellationToken cancellationToken)
+        IKeyValueStore store, KeyRange keys, long afterRevision, bool onlyDeletes, CancellationToken cancellationToken)
     {
+        WatchOptions options = new() { FromRevision = afterRevision + 1, ExcludePuts = onlyDeletes };
         try
         {
-            return await ReadNextChangesAsync(store, keys, afterRevision, onlyDeletes: false, cancellationToken).InPlace();
+            IAsyncEnumerator<WatchBatch> changes = store.WatchAsync(keys, options, cancellationToken).GetAsyncEnumerator(cancellationToken);
+            try
+            {
+                await changes.MoveNextAsync().InPlace();
+            }
+            finally
+            {
+                await changes.DisposeAsync().InPlace();
+            }
         }
-        catch (RaftKvException failure) when (TransientFailureClassifier.IsOutage(failure))
+        catch (CompactedException)
         {
-            await CoordinationRules.DelayRetryAsync(timeProvider, cancellationToken).InPlace();
-            return null;
+            // The caller reads the keys again.
+        }
+        catch (ObjectDisposedException disposedException) when (TransientFailureClassifier.IsStoreClosed(disposedException))
+        {
+            throw StoreClosedError(disposedException);
         }
     }
 
@@ -45,32 +51,5 @@ internal static class KeyChangeWaiter
             ranges.Select(keys => WaitForChangeAsync(store, keys, afterRevision, onlyDeletes: false, cancellation.Token).AsTaskInPlace())).InPlace();
         InlineCompletionRunner.RunAsLibraryThread(store, cancellation.Cancel);
         await firstCompletedTask.InPlace();
-    }
-
-    private static async ValueTask<WatchBatch?> ReadNextChangesAsync(
-        IKeyValueStore store, KeyRange keys, long afterRevision, bool onlyDeletes, CancellationToken cancellationToken)
-    {
-        WatchOptions options = new() { FromRevision = afterRevision + 1, ExcludePuts = onlyDeletes };
-        try
-        {
-            IAsyncEnumerator<WatchBatch> changes = store.WatchAsync(keys, options, cancellationToken).GetAsyncEnumerator(cancellationToken);
-            try
-            {
-                return await changes.MoveNextAsync().InPlace() ? changes.Current : null;
-            }
-            finally
-            {
-                await changes.DisposeAsync().InPlace();
-            }
-        }
-        catch (CompactedException)
-        {
-            // The caller reads the keys again.
-            return null;
-        }
-        catch (ObjectDisposedException disposedException) when (TransientFailureClassifier.IsStoreClosed(disposedException))
-        {
-            throw StoreClosedError(disposedException);
-        }
     }
 }

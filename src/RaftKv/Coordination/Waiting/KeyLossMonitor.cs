@@ -43,7 +43,7 @@ internal static class KeyLossMonitor
         catch (Exception failure) when (TransientFailureClassifier.IsDecoratorFailure(failure))
         {
             // If the hold lasts that long, the lease pool starts the watch again.
-            await CoordinationRules.DelayRetryAsync(timeProvider, CancellationToken.None).InPlace();
+            await InPlaceTask.Delay(RetryBackoff.DelayMax, timeProvider).InPlace();
             hold.IsKeyWatched = false;
         }
         catch (Exception failure) when (IsRequestFailure(failure))
