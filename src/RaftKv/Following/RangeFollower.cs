@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.ExceptionServices;
 using RaftKv.Watch;
 
@@ -7,6 +8,7 @@ namespace RaftKv;
 /// Follows a range: it reads the keys, then delivers their changes, and reads them again after a compaction or a restore. Not thread-safe.
 /// </summary>
 /// <remarks>It continues on the thread pool, because it calls decorators and may read many keys.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "RunAsync and CloseWatchAsync dispose the watch.")]
 internal sealed class RangeFollower(IKeyValueStore store, KeyRange range, FollowerOptions options, CancellationToken cancellationToken)
 {
     private readonly RetryBackoff _backoff = new(options.Clock);
@@ -51,7 +53,10 @@ internal sealed class RangeFollower(IKeyValueStore store, KeyRange range, Follow
             try
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                if (await (_revision is { } revision ? WatchAsync(revision) : LoadAsync()).ConfigureAwait(false) is { } update)
+                RangeUpdate? next = _revision is { } revision
+                    ? await WatchAsync(revision).ConfigureAwait(false)
+                    : await LoadAsync().ConfigureAwait(false);
+                if (next is { } update)
                 {
                     _revision = update.Revision;
                     return update;
