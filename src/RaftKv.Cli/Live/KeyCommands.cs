@@ -98,7 +98,8 @@ internal static class KeyCommands
                 isFirstPair = false;
             }
             KeyRange range = KeyRange.Prefix(KeyTextConverter.Parse(parsed.GetValue(prefixArgument)!, usesHex));
-            await cluster.ReadRangeAsync(range, readOptions, PrintPair, cancellationToken).ConfigureAwait(false);
+            await new ReadAheadPrinter().RunAsync(
+                (onPair, token) => cluster.ReadRangeAsync(range, readOptions, onPair, token), PrintPair, cancellationToken).ConfigureAwait(false);
             if (isJson)
                 output.WriteEscapedLine(isFirstPair ? "{\"keys\":[]}" : "]}");
         });
