@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
+using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Memory;
@@ -30,12 +31,16 @@ internal sealed class WatchService(
             store, headers, responseStream, new WatchMemoryLimiter(memoryLimiter, context), options.Value.RequestBytesMax + FragmentOverheadBytes,
             request => new WatchPermissionChecker(accessChecker, auditRecorder, context, request));
         metrics.Watches.AddStream(stream.GetStats);
+        Func<CancellationToken, Task>[] ownClientLoops =
+            context.GetHeader("raftkv-progress") is null ? [] : [token => WholeStreamProgressLoopAsync(stream, token), FailWhenStuckAsync];
         try
         {
             await streamRunner.RunAsync(
-                context, stream.SendLoopAsync, token => ReadRequestsAsync(requestStream, stream, token), token =>
-                    PerWatchProgressLoopAsync(stream, token),
-                token => WholeStreamProgressLoopAsync(stream, context, token)).ConfigureAwait(false);
+                context,
+                [
+                    stream.SendLoopAsync, token => ReadRequestsAsync(requestStream, stream, token), token => PerWatchProgressLoopAsync(stream, token),
+                    .. ownClientLoops,
+                ]).ConfigureAwait(false);
         }
         finally
         {
@@ -54,16 +59,35 @@ internal sealed class WatchService(
 
     // Sends periodic progress to RaftKv's client. That client resumes an idle watch from the last reported revision, which could otherwise be
     // compacted by then. The client cannot request progress itself, because some etcd releases respond before they have sent all events.
-    private async Task WholeStreamProgressLoopAsync(ServerWatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
+    private async Task WholeStreamProgressLoopAsync(ServerWatchStream stream, CancellationToken cancellationToken)
     {
-        using PeriodicTimer timer = new(
-            context.GetHeader("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : WholeStreamProgressInterval, TimeProvider.System);
+        using PeriodicTimer timer = new(WholeStreamProgressInterval, TimeProvider.System);
         for (long reportedRevision = 0; await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false);)
         {
             long revision = store.Status.Revision;
             if (revision != reportedRevision)
                 await stream.ReportWholeStreamProgressAsync(cancellationToken).ConfigureAwait(false);
             reportedRevision = revision;
+        }
+    }
+
+    // A member whose disk hangs keeps its leader and answers pings, but applies nothing. Ending the stream moves the client's watches to another
+    // member. An overloaded member fails reads too, but its revision advances, so it keeps its streams.
+    private async Task FailWhenStuckAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            long revision = store.Status.Revision;
+            try
+            {
+                await StoreContext.Of(store).RequireLeaderAsync(
+                    static token => new TaskCompletionSource<bool>().Task.WaitAsync(token), KeyRange.All, cancellationToken).ConfigureAwait(false);
+            }
+            catch (RaftKvException failure) when (failure.Error == RaftKvError.NoLeader)
+            {
+                if (store.Status.Revision == revision)
+                    throw EtcdErrorStatus.NoLeader.ToException();
+            }
         }
     }
 
