@@ -23,7 +23,7 @@ public sealed class AwaitTests
         "LeaderLossMonitor.GuardAsync", "LeaderLossMonitor.ExplainCancellationAsync",
 
         // These read for a feed, whose consumer runs next.
-        "FeedReader", "FeedPageReader", "FeedMemoryBudget",
+        "FeedReader", "FeedPageReader", "FeedMemoryBudget", "SnapshotChangeTracker",
 
         // These call a cloud SDK, which needs the thread pool anyway.
         "BucketRequest", "BucketTarget", "RangeRequestStream",

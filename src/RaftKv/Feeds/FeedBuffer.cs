@@ -7,6 +7,9 @@ namespace RaftKv;
 /// <param name="abortConsumer">Closes the consumer's connection, if it has one.</param>
 internal sealed class FeedBuffer(FeedMemoryBudget budget, Action? abortConsumer) : IWatchBufferBudget
 {
+    /// <summary>Small enough that a batch of even the shortest keys needs almost no room in the budget.</summary>
+    public const int BatchBytesMax = 4 * 1024;
+
     // Guards _watchBytes, which a client's watch stream changes beside the feed.
     private readonly Lock _lock = new();
     private long _watchBytes;
@@ -20,6 +23,17 @@ internal sealed class FeedBuffer(FeedMemoryBudget budget, Action? abortConsumer)
     public bool HasKeptPace { get; private set; }
 
     public long RevisionBytesMax => 2 * 1024 * 1024;
+
+    /// <summary>Creates the options of a watch whose memory counts as this buffer's.</summary>
+    public WatchOptions CreateWatchOptions(long afterRevision, ProgressDemand demand) => new()
+    {
+        FromRevision = afterRevision + 1,
+        ReportsProgress = true,
+        ProgressDemand = demand,
+        RequiresLeader = true,
+        BatchBytesMax = BatchBytesMax,
+        BufferBudget = this,
+    };
 
     public void AbortConsumer() => abortConsumer?.Invoke();
 

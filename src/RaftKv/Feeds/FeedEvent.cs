@@ -5,7 +5,7 @@ public enum FeedEventKind : byte
 {
     /// <summary>
     /// The feed starts over, because it had no cursor or cannot continue from it. Discard what you have. A <see cref="Put"/> for each existing key
-    /// follows, unless <see cref="FeedOptions.ChangesOnly"/> is set.
+    /// follows, unless <see cref="FeedOptions.ChangesOnly"/> is set. If that outlasts the history, the last change of each key comes in between.
     /// </summary>
     Reset = 1,
 

@@ -3,7 +3,7 @@ using RaftKv.Watch;
 namespace RaftKv;
 
 /// <summary>Reads the existing keys of a feed into its buffer, in pages that are as large as the budget allows.</summary>
-internal sealed class FeedPageReader(IKeyValueStore store, KeyRange keys, long revision, FeedBuffer buffer)
+internal sealed class FeedPageReader(IKeyValueStore store, KeyRange keys, FeedBuffer buffer)
 {
     private const int LargePageBytes = 1024 * 1024;
     private const int SmallPageBytes = 16 * 1024;
@@ -20,8 +20,11 @@ internal sealed class FeedPageReader(IKeyValueStore store, KeyRange keys, long r
     /// <summary>Makes the next page begin after a key.</summary>
     public void ContinueAfter(ReadOnlyMemory<byte> key) => _lastKey = key;
 
+    /// <summary>Whether the next page begins after a key.</summary>
+    public bool IsPast(ReadOnlyMemory<byte> key) => key.Span.SequenceCompareTo(_lastKey.Span) <= 0;
+
     /// <summary>Makes the next page begin after the first keys of the range.</summary>
-    public async Task SkipAsync(long count, CancellationToken cancellationToken)
+    public async Task SkipAsync(long revision, long count, CancellationToken cancellationToken)
     {
         RangeOptions options = new() { Revision = revision, KeysOnly = true };
         await foreach (KeyValue pair in store.EnumerateAsync(keys, options, cancellationToken).ConfigureAwait(false))
@@ -33,24 +36,25 @@ internal sealed class FeedPageReader(IKeyValueStore store, KeyRange keys, long r
     }
 
     /// <summary>Replaces the buffer's chunk with the next page.</summary>
+    /// <param name="revision">The revision to read.</param>
     /// <param name="getSharingKey">Identifies the page among all feeds of the store.</param>
     /// <param name="cancellationToken">Cancels the read, or the wait for memory.</param>
-    public async Task LoadAsync(Func<object> getSharingKey, CancellationToken cancellationToken)
+    public async Task LoadAsync(long revision, Func<object> getSharingKey, CancellationToken cancellationToken)
     {
         // After a large value, the next one is probably large too. It is not read without room for it.
         int pageBytes = buffer.TryReserve(LargePageBytes + _sendingBytes) ? LargePageBytes : buffer.TryReserve(_sendingBytes) ? SmallPageBytes : 0;
-        if (pageBytes == 0 || !await TryHoldPageAsync(pageBytes, cancellationToken).ConfigureAwait(false))
+        if (pageBytes == 0 || !await TryHoldPageAsync(revision, pageBytes, cancellationToken).ConfigureAwait(false))
         {
-            await buffer.HoldSharedAsync(getSharingKey(), () => ReadAsync(SmallPageBytes, cancellationToken), cancellationToken)
+            await buffer.HoldSharedAsync(getSharingKey(), () => ReadAsync(revision, SmallPageBytes, cancellationToken), cancellationToken)
                 .ConfigureAwait(false);
         }
     }
 
     // A separate method, so that a page which does not fit is not referenced during the wait for memory.
-    private async Task<bool> TryHoldPageAsync(int pageBytes, CancellationToken cancellationToken) =>
-        buffer.TryHold(await ReadAsync(pageBytes, cancellationToken).ConfigureAwait(false));
+    private async Task<bool> TryHoldPageAsync(long revision, int pageBytes, CancellationToken cancellationToken) =>
+        buffer.TryHold(await ReadAsync(revision, pageBytes, cancellationToken).ConfigureAwait(false));
 
-    private async Task<FeedChunk> ReadAsync(int pageBytes, CancellationToken cancellationToken)
+    private async Task<FeedChunk> ReadAsync(long revision, int pageBytes, CancellationToken cancellationToken)
     {
         int limit = (int)Math.Min((pageBytes / _bytesPerKey) + 1, _pageKeysMax);
         RangeOptions options = new() { Revision = revision, Limit = limit, PageSize = limit };

@@ -7,9 +7,6 @@ namespace RaftKv;
 /// <remarks>Only the <see cref="FeedBuffer"/> refers to undelivered events. If it loses them, they are read again from the feed's position.</remarks>
 internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOptions options, FeedBuffer buffer, HistoryId history)
 {
-    // Small enough that a batch of even the shortest keys needs almost no room in the budget.
-    private const int BatchBytesMax = 4 * 1024;
-
     // Values that are dropped faster than they can be read would otherwise cause a busy loop of resets.
     private static readonly TimeSpan ResetIntervalMin = TimeSpan.FromSeconds(1);
 
@@ -89,7 +86,7 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
         {
             if (_position.IsInSnapshot)
             {
-                await foreach (FeedEvent next in ReadSnapshotAsync(cancellationToken).ConfigureAwait(false))
+                await foreach (FeedEvent next in ReadSnapshotAsync(currentRevision, cancellationToken).ConfigureAwait(false))
                     yield return next;
             }
             await foreach (FeedEvent next in FollowAsync(cancellationToken).ConfigureAwait(false))
@@ -101,24 +98,75 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
         }
     }
 
-    private async IAsyncEnumerable<FeedEvent> ReadSnapshotAsync([EnumeratorCancellation] CancellationToken cancellationToken)
+    private async IAsyncEnumerable<FeedEvent> ReadSnapshotAsync(long connectedRevision, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        FeedPageReader pages = new(store, keys, _position.Revision, buffer);
+        FeedPageReader pages = new(store, keys, buffer);
         if (_position.Delivered > 0)
-            await pages.SkipAsync(_position.Delivered, cancellationToken).ConfigureAwait(false);
-        for (bool isComplete = false; !isComplete;)
+            await pages.SkipAsync(_position.Revision, _position.Delivered, cancellationToken).ConfigureAwait(false);
+        SnapshotChangeTracker tracker = new(store, keys, _position.Revision, connectedRevision, buffer, cancellationToken);
+        await using (tracker.ConfigureAwait(false))
         {
-            await pages.LoadAsync(() => SharingKeyOf(_position), cancellationToken).ConfigureAwait(false);
-            for (int index = 0; EventAt(index, out _) is { } put; index++)
+            for (bool hasAllKeys = false; ;)
             {
-                pages.ContinueAfter(put.Key);
-                _position = _position with { Delivered = _position.Delivered + 1 };
-                yield return CreateChange(put);
+                Task step = hasAllKeys
+                    ? RequireChangesAsync(tracker, cancellationToken)
+                    : pages.LoadAsync(_position.Revision, () => SharingKeyOf(_position), cancellationToken);
+                await step.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (step.Exception?.InnerException is CompactedException
+                    && await TryMoveSnapshotAsync(tracker, hasAllKeys ? static _ => true : pages.IsPast, cancellationToken)
+                        .ConfigureAwait(false) is { } moved)
+                {
+                    for (int index = 0; EventAt(index, out _) is { } change; index++)
+                    {
+                        // Only after the last change does the consumer have the keys of one revision, so no other has a cursor that resumes.
+                        _position = EventAt(index + 1, out _) is null ? moved : FeedPosition.Unresumable;
+                        yield return CreateChange(change);
+                    }
+                    _position = moved;
+                    continue;
+                }
+                await step.ConfigureAwait(false);
+                if (hasAllKeys)
+                    break;
+                for (int index = 0; EventAt(index, out _) is { } put; index++)
+                {
+                    pages.ContinueAfter(put.Key);
+                    _position = _position with { Delivered = _position.Delivered + 1 };
+                    yield return CreateChange(put);
+                }
+                hasAllKeys = buffer.Chunk?.IsLastPage == true;
+                buffer.ReleaseChunk();
             }
-            isComplete = buffer.Chunk?.IsLastPage == true;
         }
-        buffer.ReleaseChunk();
         _position = new FeedPosition(_position.Revision);
+    }
+
+    // After the first progress event, every change must be delivered, so the history must still have them.
+    private async Task RequireChangesAsync(SnapshotChangeTracker tracker, CancellationToken cancellationToken)
+    {
+        await ProbeAsync(_position.Revision, cancellationToken).ConfigureAwait(false);
+        await tracker.RequireOverwrittenValuesAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    // Puts the changes of the delivered keys into the buffer, and returns the position after them. Returns null if the feed must be reset.
+    private async Task<FeedPosition?> TryMoveSnapshotAsync(
+        SnapshotChangeTracker tracker, Func<ReadOnlyMemory<byte>, bool> isDelivered, CancellationToken cancellationToken)
+    {
+        buffer.ReleaseChunk();
+        if (await tracker.TakeAsync(_position.Revision, isDelivered).ConfigureAwait(false) is not var (changes, addedKeys)
+            || await HasHistoryChangedAsync(cancellationToken).ConfigureAwait(false) || !buffer.TryHold(changes))
+            return null;
+        foreach (WatchEvent change in changes.Events)
+            await RequireValueAsync(change, cancellationToken).ConfigureAwait(false);
+        return new FeedPosition(changes.Revision, _position.Delivered + addedKeys, IsInSnapshot: true);
+    }
+
+    // A watch delivers a dropped value as an empty one. A read of it throws CompactedException. A key's current value is never dropped.
+    private async ValueTask RequireValueAsync(WatchEvent change, CancellationToken cancellationToken)
+    {
+        if (change.Current is { Value.IsEmpty: true }
+            && (await store.GetAsync(change.Key, null, cancellationToken).ConfigureAwait(false))?.ModRevision != change.Revision)
+            await store.GetAsync(change.Key, new ReadOptions { Revision = change.Revision }, cancellationToken).ConfigureAwait(false);
     }
 
     private async IAsyncEnumerable<FeedEvent> FollowAsync([EnumeratorCancellation] CancellationToken cancellationToken)
@@ -135,9 +183,7 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
             {
                 if (change.Revision == _position.Revision + 1 && number <= _position.Delivered)
                     continue;
-                // A watch delivers a dropped value as an empty one. A read of it throws CompactedException.
-                if (change.Current is { Value.IsEmpty: true })
-                    await store.GetAsync(change.Key, new ReadOptions { Revision = change.Revision }, cancellationToken).ConfigureAwait(false);
+                await RequireValueAsync(change, cancellationToken).ConfigureAwait(false);
                 _position = endsRevision ? new FeedPosition(change.Revision) : new FeedPosition(change.Revision - 1, number);
                 yield return CreateChange(change);
             }
@@ -160,7 +206,7 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
         while (true)
         {
             _overflow = null;
-            await foreach (bool hasBatch in WatchWithTicksAsync(_position.Revision + 1, cancellationToken).ConfigureAwait(false))
+            await foreach (bool hasBatch in WatchWithTicksAsync(cancellationToken).ConfigureAwait(false))
                 yield return hasBatch;
             buffer.Clear();
             if (_overflow is null)
@@ -180,7 +226,7 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
     private async Task<FeedChunk> ReadLargeBatchAsync(CancellationToken cancellationToken)
     {
         await RequireResumableAsync(cancellationToken).ConfigureAwait(false);
-        WatchOptions watchOptions = new() { FromRevision = _position.Revision + 1, BatchBytesMax = BatchBytesMax, RequiresLeader = true };
+        WatchOptions watchOptions = new() { FromRevision = _position.Revision + 1, BatchBytesMax = FeedBuffer.BatchBytesMax, RequiresLeader = true };
         await foreach (WatchBatch batch in store.WatchAsync(keys, watchOptions, cancellationToken).ConfigureAwait(false))
             return new FeedChunk(batch.Events, batch.Revision);
         return new FeedChunk([], _position.Revision);
@@ -189,29 +235,23 @@ internal sealed class FeedReader(IKeyValueStore store, KeyRange keys, FeedOption
     // A new watch needs the same checks as a cursor, because the store may have been compacted or restored since the last one.
     private async Task RequireResumableAsync(CancellationToken cancellationToken)
     {
-        if (await StoreContext.Of(store).ReadHistoryIdAsync(cancellationToken).ConfigureAwait(false) != history)
+        if (await HasHistoryChangedAsync(cancellationToken).ConfigureAwait(false))
             throw new CompactedException(_position.Revision, _position.Revision + 1);
         await ProbeAsync(_position.Revision, cancellationToken).ConfigureAwait(false);
     }
+
+    private async ValueTask<bool> HasHistoryChangedAsync(CancellationToken cancellationToken) =>
+        await StoreContext.Of(store).ReadHistoryIdAsync(cancellationToken).ConfigureAwait(false) != history;
 
     // A cursor identifies the history, the range and the position.
     private object SharingKeyOf(FeedPosition position) => (store, StoreContext.Of(store).SharingScope, _codec.Encode(position));
 
     // Yields false at once, and again after each progress interval. Ends if a batch does not fit into the buffer.
-    private async IAsyncEnumerable<bool> WatchWithTicksAsync(long fromRevision, [EnumeratorCancellation] CancellationToken cancellationToken)
+    private async IAsyncEnumerable<bool> WatchWithTicksAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
         yield return false;
         ProgressDemand demand = new();
-        WatchOptions watchOptions = new()
-        {
-            FromRevision = fromRevision,
-            ReportsProgress = true,
-            ProgressDemand = demand,
-            RequiresLeader = true,
-            BatchBytesMax = BatchBytesMax,
-            BufferBudget = buffer,
-        };
-        WatchReader watch = new(store, keys, watchOptions, cancellationToken);
+        WatchReader watch = new(store, keys, buffer.CreateWatchOptions(_position.Revision, demand), cancellationToken);
         await using (watch.ConfigureAwait(false))
         {
             bool hasDemanded = false;

@@ -17,6 +17,9 @@ internal sealed class FeedConsumer(SimulatedApplication app, KeyRange keys, bool
     public FeedOptions Options { get; } =
         new() { ChangesOnly = random.Chance(0.3), ProgressInterval = TimeSpan.FromMilliseconds(200 + random.Next(800)) };
 
+    /// <summary>Delays the consumer after each event between a reset and its first progress event. Such a consumer rarely disconnects.</summary>
+    public Func<Task>? AfterExistingKey { get; init; }
+
     public List<FeedEvent> Events { get; } = [];
 
     public string? Cursor => Events.LastOrDefault()?.Cursor;
@@ -29,7 +32,8 @@ internal sealed class FeedConsumer(SimulatedApplication app, KeyRange keys, bool
         while (!_isStopped)
         {
             Replica chosen = replica = app.Pick(replica, random);
-            await app.TryAsync(chosen, () => ReadAsync(chosen, eventCount: 1 + random.Next(random.Chance(0.8) ? 4 : 40)));
+            int eventsMax = AfterExistingKey is null && random.Chance(0.8) ? 4 : 40;
+            await app.TryAsync(chosen, () => ReadAsync(chosen, eventCount: 1 + random.Next(eventsMax)));
             // The feed of a process that has ended may still deliver what it had read.
             _session++;
             await app.Workload.PauseAsync(1 + random.Next(random.Chance(0.9) ? 50_000 : 2 * FeatureWorkload.Second));
@@ -61,6 +65,8 @@ internal sealed class FeedConsumer(SimulatedApplication app, KeyRange keys, bool
             app.MarkExercised(ExercisedFeature.Feeds);
             if (--eventCount == 0)
                 return;
+            if (isInSnapshot && next.Kind != FeedEventKind.Reset && AfterExistingKey is not null)
+                await AfterExistingKey();
         }
         app.Fail("A feed has ended without an exception.");
     }

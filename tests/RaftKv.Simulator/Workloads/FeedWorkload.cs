@@ -1,3 +1,4 @@
+using System.Buffers.Text;
 using RaftKv.Raft;
 using RaftKv.Simulator.Application;
 using RaftKv.Testing.Backups;
@@ -8,7 +9,7 @@ namespace RaftKv.Simulator.Workloads;
 
 /// <summary>Consumers follow a feed while transactions change several of its keys at once, and the history is compacted.</summary>
 /// <remarks>
-/// After each reset, a consumer must get the keys of that revision and then every later change, once and in order. Each transaction also writes a
+/// After each reset, a consumer must get the keys of one revision and then every later change, once and in order. Each transaction also writes a
 /// record, from which the check rebuilds the changes. A restored or forced cluster must reset every cursor of this one.
 /// </remarks>
 internal sealed class FeedWorkload(SimulatedApplication app, string[] settings) : FeatureWorkload
@@ -22,6 +23,7 @@ internal sealed class FeedWorkload(SimulatedApplication app, string[] settings) 
     private readonly bool _dropsValues = settings is ["drops"];
     private readonly List<FeedConsumer> _consumers = [];
     private int _transactionCount;
+    private bool _isFinishing;
 
     public static void Draw(WorkloadPlan plan)
     {
@@ -30,6 +32,7 @@ internal sealed class FeedWorkload(SimulatedApplication app, string[] settings) 
         plan.Repeat(1 + plan.Random.Next(2), "follow");
         plan.Repeat(3 + plan.Random.Next(4), "burst");
         plan.Repeat(plan.Random.Next(3), "compact");
+        plan.Repeat(plan.Random.Next(2), "dawdle");
     }
 
     public override Task ActAsync(string[] words, Replica replica, SplittableRandom random)
@@ -39,6 +42,9 @@ internal sealed class FeedWorkload(SimulatedApplication app, string[] settings) 
             case ["follow"]:
                 _consumers.Add(new FeedConsumer(app, Keys, _dropsValues, random));
                 app.Workload.FailRunOnError(_consumers[^1].RunAsync(replica));
+                return Task.CompletedTask;
+            case ["dawdle"]:
+                AddSlowConsumer(replica, random);
                 return Task.CompletedTask;
             case ["burst"]:
                 return WriteBurstAsync(replica, random);
@@ -51,6 +57,7 @@ internal sealed class FeedWorkload(SimulatedApplication app, string[] settings) 
 
     public override async Task FinishAsync()
     {
+        _isFinishing = true;
         long lastRevision = (await app.ReadAsync(RecordPrefix)).Select(static record => record.ModRevision).Append(1).Max();
         await app.WaitUntilAsync(
             () => _consumers.TrueForAll(consumer => consumer.Progress >= lastRevision), 90, () => $"A feed has not reached revision {lastRevision}");
@@ -112,19 +119,43 @@ internal sealed class FeedWorkload(SimulatedApplication app, string[] settings) 
         .GroupBy(static change => change.Key, static (_, ofKey) => ofKey.Last())
         .Where(static change => change.Value is not null).OrderBy(static change => change.Key, StringComparer.Ordinal);
 
+    // The layout is in docs/format.md.
+    private static FeedPosition PositionOf(FeedEvent next)
+    {
+        byte[] cursor = Base64Url.DecodeFromChars(next.Cursor);
+        return new FeedPosition(BitConverter.ToInt64(cursor, 1), BitConverter.ToInt64(cursor, 9), IsInSnapshot: cursor[0] == 1);
+    }
+
     private void Check(FeedConsumer consumer, List<Change> changes)
     {
-        Queue<Change> due = [];
+        // The consumer's keys until the first progress event after a reset, and from then on the changes that it must get.
+        SortedDictionary<string, Change> copy = new(StringComparer.Ordinal);
+        Queue<Change>? due = null;
         foreach (FeedEvent next in consumer.Events)
         {
             if (next.Kind == FeedEventKind.Reset)
             {
-                IEnumerable<Change> snapshot = consumer.Options.ChangesOnly ? [] : SnapshotAt(next.Revision, changes);
-                due = new([.. snapshot, .. changes.Where(change => change.Revision > next.Revision)]);
+                copy.Clear();
+                due = consumer.Options.ChangesOnly ? ChangesAfter(next.Revision) : null;
             }
             else if (next.Kind == FeedEventKind.Progress)
             {
+                app.Require(
+                    due is not null || copy.Values.SequenceEqual(SnapshotAt(next.Revision, changes)), $"A feed lacks the keys of {next.Revision}.");
+                due ??= ChangesAfter(next.Revision);
                 app.Require(!due.TryPeek(out Change? missed) || missed.Revision > next.Revision, $"A feed has skipped {missed}.");
+            }
+            else if (due is null)
+            {
+                Change change = Change.Of(next);
+                app.Require(changes.Contains(change) && copy.GetValueOrDefault(change.Key) != change, $"A feed has invented or repeated {change}.");
+                copy[change.Key] = change;
+                if (change.Value is null)
+                    copy.Remove(change.Key);
+                (long revision, long count, _) = PositionOf(next);
+                app.Require(
+                    revision == 0 || copy.Values.SequenceEqual(SnapshotAt(revision, changes).Take((int)count)),
+                    $"After {change}, a feed's consumer lacks the first {count} keys of revision {revision}.");
             }
             else
             {
@@ -132,6 +163,25 @@ internal sealed class FeedWorkload(SimulatedApplication app, string[] settings) 
                 app.Require(Change.Of(next) == expected, $"A feed delivered {Change.Of(next)}, but {expected?.ToString() ?? "nothing"} was due.");
             }
         }
+
+        Queue<Change> ChangesAfter(long revision) => new(changes.Where(change => change.Revision > revision));
+    }
+
+    // A consumer that stays connected, and that is so slow at first that its revision leaves the history.
+    private void AddSlowConsumer(Replica replica, SplittableRandom random)
+    {
+        int stallsLeft = 2;
+        _consumers.Add(new FeedConsumer(app, Keys, _dropsValues, random)
+        {
+            AfterExistingKey = async () =>
+            {
+                if (stallsLeft-- <= 0 || _isFinishing || app.Leader is not { } leader)
+                    return;
+                await app.TryAsync(leader, () => WriteBurstAsync(leader, random));
+                await app.TryAsync(leader, () => app.Workload.Calls.CompactAsync(leader.Node, Math.Max(1, leader.Store.Status.Revision)));
+            },
+        });
+        app.Workload.FailRunOnError(_consumers[^1].RunAsync(replica));
     }
 
     private void StopConsumers() => _consumers.ForEach(static consumer => consumer.Stop());
