@@ -84,7 +84,7 @@ public sealed partial class ViewChangeTests(Homes homes)
                 pairs[name] = pair;
             PrefixSnapshot<int> snapshot = random.Next(4) == 0
                 ? Reload(states[^1].Snapshot, pairs.Values)
-                : Apply(states[^1].Snapshot, new RangeUpdate(revision, [(name, pair)], ReplacesAll: false));
+                : Apply(states[^1].Snapshot, new RangeUpdate(revision, [(name, pair)], Events: []));
             (PrefixSnapshot<int> earlier, Dictionary<string, KeyValue> earlierPairs) = states[^random.Next(1, Math.Min(states.Count, 40) + 1)];
             states.Add((snapshot, new(pairs)));
 
@@ -116,7 +116,7 @@ public sealed partial class ViewChangeTests(Homes homes)
         new() { Key = KeyRange.ToUtf8(name), Value = KeyRange.ToUtf8($"{value}"), CreateRevision = 1, ModRevision = modRevision, Version = 1 };
 
     private static PrefixSnapshot<int> Reload(PrefixSnapshot<int> snapshot, IEnumerable<KeyValue> pairs) =>
-        Apply(snapshot, new RangeUpdate(1, pairs.Select(static pair => (pair.KeyText, (KeyValue?)pair)), ReplacesAll: true));
+        Apply(snapshot, new RangeUpdate(1, pairs.Select(static pair => (pair.KeyText, (KeyValue?)pair)), Events: null));
 
     private static PrefixSnapshot<int> Apply(PrefixSnapshot<int> snapshot, RangeUpdate update) => snapshot.Apply(
         update, static (name, pair) => ViewItem<int>.Create(name, pair, ChangeJson.Default.Int32, isShared: true), static (_, error) => throw error);

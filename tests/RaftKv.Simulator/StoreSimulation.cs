@@ -71,7 +71,8 @@ public static class StoreSimulation
     public static Scenario DrawKeyValue(ulong seed) => ScenarioGenerator.Generate(seed, new KeyValueWorkload());
 
     /// <summary>Returns the scenario of a seed.</summary>
-    public static Scenario Draw(ulong seed) => PrefixWorkload.AddTo(ApplicationFaultScenarios.Add(DrawWithoutThrows(seed), isForced: false));
+    public static Scenario Draw(ulong seed) =>
+        CopyWorkload.AddTo(PrefixWorkload.AddTo(ApplicationFaultScenarios.Add(DrawWithoutThrows(seed), isForced: false)));
 
     private static Scenario DrawWithoutThrows(ulong seed)
     {
@@ -220,7 +221,9 @@ public static class StoreSimulation
     {
         KeyValueWorkload workload = new();
         workload.Application = new SimulatedApplication(
-            workload, [.. Kinds, PatternKind, ApplicationFaultScenarios.DecoratorKind, FloodScenarios.Kind, PrefixWorkload.Kind], coverage);
+            workload,
+            [.. Kinds, PatternKind, ApplicationFaultScenarios.DecoratorKind, FloodScenarios.Kind, PrefixWorkload.Kind, CopyWorkload.Kind],
+            coverage);
         return workload;
     }
 }

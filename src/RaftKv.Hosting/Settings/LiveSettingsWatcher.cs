@@ -20,7 +20,7 @@ internal sealed class LiveSettingsWatcher(
     private readonly KeyRange _watchedRange = KeyRange.Prefix(prefix);
     private readonly StartupGracePeriod _startupGrace = new(StoreContext.Of(store).Clock);
     private readonly SemaphoreSlim _publisherLock = new(1);
-    private readonly Dictionary<string, KeyValue> _pairsByKey = [];
+    private readonly Dictionary<string, StoredSettings.NamedPair> _pairsByKey = [];
 
     // The revision up to which the publisher has seen all changes that it needs.
     private long _processedRevision;
@@ -43,7 +43,7 @@ internal sealed class LiveSettingsWatcher(
         try
         {
             if (!DocumentGenerationDetector.IsGenerating)
-                await RunAsync(stoppingToken).ConfigureAwait(false);
+                await FollowAsync(stoppingToken).ConfigureAwait(false);
         }
         finally
         {
@@ -101,7 +101,7 @@ internal sealed class LiveSettingsWatcher(
         }
     }
 
-    private async Task RunAsync(CancellationToken stoppingToken)
+    internal async Task FollowAsync(CancellationToken stoppingToken)
     {
         // Wait until startup has finished. Otherwise a bad value that is read at startup, such as the web server's addresses, would fail every start,
         // and nobody could correct the key. The wait is bounded, because a service may block startup until a setting arrives.
@@ -139,7 +139,7 @@ internal sealed class LiveSettingsWatcher(
             if (pair is null)
                 _pairsByKey.Remove(key);
             else
-                _pairsByKey[key] = pair;
+                _pairsByKey[key] = new(StoredSettings.NameOf(prefix, key), pair);
         }
         StoredSettings stored = new(prefix, _pairsByKey.Values, events is [.., var last] ? last.Revision : revision);
         long firstRevision = events is [var first, ..] ? first.Revision : _processedRevision + 1;

@@ -14,14 +14,20 @@ internal sealed class StoredSettings
     private readonly Dictionary<string, KeyValue> _pairsByName;
 
     public StoredSettings(string prefix, IReadOnlyCollection<KeyValue> pairs, long revision)
+        : this(prefix, pairs.Select(pair => new NamedPair(NameOf(prefix, pair.KeyText), pair)).ToArray(), revision)
+    {
+    }
+
+    /// <summary>Takes names that were computed before, because each update has all settings.</summary>
+    public StoredSettings(string prefix, IReadOnlyCollection<NamedPair> pairs, long revision)
     {
         Prefix = prefix;
         Revision = revision;
         _pairsByName = new Dictionary<string, KeyValue>(pairs.Count, SettingNames.Comparer);
         // Configuration names are case-insensitive. If several keys map to one name, the last written wins.
-        foreach (KeyValue pair in pairs.OrderBy(static pair => pair.ModRevision).ThenBy(static pair => pair.Key, KeyBytesComparer.Instance))
+        foreach ((string name, KeyValue pair) in
+            pairs.OrderBy(static named => named.Pair.ModRevision).ThenBy(static named => named.Pair.Key, KeyBytesComparer.Instance))
         {
-            string name = NameOf(pair.KeyText);
             // Consul has an empty key for each folder. As a setting, it would be an element without a name.
             if (!pair.Value.IsEmpty || name is not ([] or [.., ':']))
                 _pairsByName[name] = pair;
@@ -44,7 +50,9 @@ internal sealed class StoredSettings
         return kept.Length == _pairsByName.Count ? this : new StoredSettings(Prefix, kept, Revision);
     }
 
-    public string NameOf(string key) => key[Prefix.Length..].Replace('/', ':');
+    public static string NameOf(string prefix, string key) => key[prefix.Length..].Replace('/', ':');
+
+    public string NameOf(string key) => NameOf(Prefix, key);
 
     public string KeyOf(string name) => _pairsByName.GetValueOrDefault(name)?.KeyText ?? Prefix + name.Replace(':', '/');
 
@@ -78,4 +86,7 @@ internal sealed class StoredSettings
         ArrayPool<char>.Shared.Return(buffer, clearArray: true);
         return isEqual;
     }
+
+    /// <summary>A key with its configuration name.</summary>
+    public sealed record NamedPair(string Name, KeyValue Pair);
 }
