@@ -265,7 +265,7 @@ internal sealed class QueueHeadView(
             pages, static (folder, page) => page.More ? QueueKeyLayout.ItemIdOf(folder.IdOf(page.Items[^1])) : QueueKeyLayout.KeyFolder.IdRangeEnd)
             .Min(StringComparer.Ordinal)!;
         Dictionary<string, KeyValue> items = pages[0].Items.ToDictionary(keyLayout.Items.IdOf);
-        Dictionary<string, KeyValue> claims = pages[1].Items.ToDictionary(keyLayout.Claims.IdOf);
+        Dictionary<string, KeyValue> claims = pages[1].Items.ToDictionary(claim => keyLayout.Claims.IdOf(claim, items));
         ReadClaimCount += claims.Count;
         HashSet<string> attemptRecordIds = readsRecords ? [.. pages[2].Items.Select(keyLayout.Attempts.IdOf)] : [];
         // A trace context is the only record that a claim does not depend on.

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using RaftKv.Commands;
 
 namespace RaftKv.Coordination;
@@ -30,7 +31,9 @@ internal readonly record struct QueueItemClaimRecord(
     // A scan decodes every claim of a queue, so the fields are not copied.
     private static QueueItemClaimRecord DecodeValue(KeyValue claim)
     {
-        ReadOnlySpan<char> text = claim.LenientValueText;
+        // Only a long name of a replica does not fit.
+        Span<char> buffer = stackalloc char[128];
+        ReadOnlySpan<char> text = Encoding.UTF8.TryGetChars(claim.Value.Span, buffer, out int length) ? buffer[..length] : claim.LenientValueText;
         Span<Range> fields = stackalloc Range[4];
         if (text.Split(fields, ' ') == fields.Length)
         {

@@ -172,5 +172,15 @@ internal sealed class QueueKeyLayout
         public Operation CreateDeleteOperation(string id) => Operation.Delete(SingleKeyRange(id));
 
         public string IdOf(KeyValue pair) => Encoding.Latin1.GetString(pair.Key.Span[_prefix.Length..]);
+
+        /// <summary>Returns the same string as the dictionary has, if it has the ID, because a scan may read very many.</summary>
+        public string IdOf(KeyValue pair, Dictionary<string, KeyValue> pairsById)
+        {
+            Span<char> buffer = stackalloc char[128];
+            return Encoding.Latin1.TryGetChars(pair.Key.Span[_prefix.Length..], buffer, out int length)
+                && pairsById.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(buffer[..length], out string? id, out _)
+                ? id
+                : IdOf(pair);
+        }
     }
 }
