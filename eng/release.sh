@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Builds what users download into artifacts/release, and tests it with eng/verify-release: the packages, an archive of raftkv for each platform,
 # and their checksums. It runs on Linux, and needs clang or gcc, zlib's headers, curl, zip and unzip.
-# It also runs .ci/run, and what that leaves out: the data of all releases, all mutants, and the smoke run on emulated platforms (root on Debian 12 x64).
+# It also runs .ci/run, and what that leaves out: the slow tests, the data of all releases, all mutants, and the smoke run on emulated platforms
+# (root on Debian 12 x64).
 # Arguments go to dotnet pack, such as -p:NuGetAudit=true, or -p:RepositoryUrl=... where the checkout has no remote.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -44,7 +45,7 @@ done
 unset DOTNET_TieredPGO DOTNET_EnableWriteXorExecute
 
 # Two stages are left out: the packages were built above, and all mutants run below.
-RAFTKV_ALL_RELEASES=1 .ci/run build site quick long
+RAFTKV_ALL_RELEASES=1 .ci/run build site quick long slow
 eng/verify-release "$output"
 
 RAFTKV_MUTANT_SEEDS=20000 dotnet run --project tests/RaftKv.Mutants

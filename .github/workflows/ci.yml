@@ -28,8 +28,12 @@ jobs:
       - run: dotnet test
       - run: dotnet run --project samples/Cluster
 
-  # Analyzers, long tests, mutants and packages. The tests of upgrades build earlier releases from the history.
+  # Analyzers, long tests, mutants and packages, and beside them the slow tests. The tests of upgrades build earlier releases from the history.
   full:
+    strategy:
+      fail-fast: false
+      matrix:
+        command: [.ci/run, .ci/run slow]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     # .ci/run installs Debian 12's packages as root, and its tests create network namespaces and mount file systems. This image is Debian 12 with
@@ -51,4 +55,4 @@ jobs:
           generate-run-shell: false
       # The checkout belongs to the runner's user, so git would refuse to read it as root.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/run
+      - run: bash ${{ matrix.command }}

@@ -16,7 +16,7 @@ jobs:
   # Builds and verifies the files of a release. Publishing them is a manual step.
   build:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 240
     # .ci/run and the smoke run on emulated platforms need root on Debian 12, and create network namespaces.
     container:
       image: node:26-bookworm

@@ -7,6 +7,7 @@ namespace RaftKv.Client.Tests;
 [Long]
 public sealed class AdministrationTests(Homes homes)
 {
+    [Slow]
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
     public async Task The_client_lists_the_members_and_reports_the_status_of_each_endpoint(Home home)
     {

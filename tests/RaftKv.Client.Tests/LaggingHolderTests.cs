@@ -12,6 +12,7 @@ public sealed class LaggingHolderTests
 {
     private static readonly LockOptions Options = new() { TimeToLive = TimeSpan.FromSeconds(6) };
 
+    [Slow]
     [Theory, Long, InlineData(false), InlineData(true)]
     public async Task Holders_keep_their_holds_until_their_keys_are_deleted(bool usesClient)
     {

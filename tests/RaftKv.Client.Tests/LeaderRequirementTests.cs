@@ -70,7 +70,7 @@ public sealed class LeaderRequirementTests
         Assert.Equal(1, (await view.WaitAsync(revision, requiresLeader: true).WaitAsync(Until.WaitLimit)).Items["a"]);
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
     public async Task The_watches_waits_and_feeds_of_a_client_end_when_it_reaches_no_server(Home home)

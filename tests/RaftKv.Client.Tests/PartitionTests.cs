@@ -14,6 +14,7 @@ public sealed class PartitionTests(Homes homes)
 
     private static readonly HoldOptions Options = new() { TimeToLive = Homes.LeaseTime };
 
+    [Slow]
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
     public async Task Partitions_are_shared_lost_one_by_one_and_handed_over(Home home)
     {

@@ -18,7 +18,7 @@ public sealed class SharedServerTests
 {
     private static readonly JsonTypeInfo<int> Number = JsonSerializerOptions.Default.GetTypeInfo<int>();
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("direct")]
     [InlineData("TCP balancer")]
     [InlineData("Traefik", Traits = ["Category", "External"])]

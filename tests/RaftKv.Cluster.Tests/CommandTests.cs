@@ -8,7 +8,7 @@ public sealed partial class CommandTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
-    [Fact]
+    [Fact, Slow]
     public async Task Every_documented_cluster_command_prints_the_documented_output()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "The commands are for a shell.");

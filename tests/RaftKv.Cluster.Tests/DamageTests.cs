@@ -58,7 +58,7 @@ public sealed class DamageTests
         Assert.InRange(await ServesTheTruthAndNamesAsync(folder, log), Keys - 32, Keys);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_bit_flip_in_a_store_page_is_reported_and_no_wrong_value_is_served()
     {
         using TemporaryFolder folder = new();

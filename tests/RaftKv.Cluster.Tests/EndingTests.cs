@@ -12,7 +12,7 @@ public sealed class EndingTests
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("-INT", ExitCodes.Interrupted)]
     [InlineData("-KILL", 128 + 9)]
     public async Task The_nodes_exit_when_their_job_gets_a_signal(string signal, int exitCode)

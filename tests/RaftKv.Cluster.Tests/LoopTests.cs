@@ -5,7 +5,7 @@ namespace RaftKv.Cluster.Tests;
 public sealed class LoopTests
 {
     /// <summary><c>RAFTKV_ROUNDS</c> multiplies the rounds, <c>RAFTKV_SEED</c> chooses them.</summary>
-    [Fact]
+    [Fact, Slow]
     public async Task No_acknowledged_write_is_lost_or_duplicated_when_processes_are_killed_or_frozen()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Signals are sent with kill.");

@@ -39,7 +39,7 @@ public sealed class StuckPeerTests
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_frozen_follower_catches_up_later_and_its_peers_stay_within_their_memory_budget()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Signals are sent with kill, and what waits in a socket stands in /proc.");

@@ -9,7 +9,7 @@ namespace RaftKv.WebConsole.Tests;
 [Collection(ShopProcess.Alone)]
 public sealed class BrowserTests
 {
-    [Fact]
+    [Fact, Slow]
     public async Task The_console_shows_the_cluster_before_during_and_after_a_leader_failure()
     {
         await using Browser browser = await Browser.OpenAsync();

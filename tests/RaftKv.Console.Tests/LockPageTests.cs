@@ -14,7 +14,7 @@ public sealed class LockPageTests
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
     private static readonly LockOptions Lasting = new() { TimeToLive = Hour, WaitTimeout = Hour };
 
-    [Fact]
+    [Fact, Slow]
     public async Task Hundreds_of_locks_of_another_member_beside_thousands_of_sessions_are_all_listed_with_their_holders()
     {
         string members = string.Join(',', FreePorts.Pick(2).Select((address, at) => $"{at + 1}={address}"));
@@ -47,7 +47,7 @@ public sealed class LockPageTests
         await Expect(Cells(page, "Keys").First).ToHaveTextAsync("cache/session-21");
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("shared lock", 2, 1)]
     [InlineData("semaphore", 3, 1)]
     [InlineData("barrier", 0, 2)]
@@ -83,7 +83,7 @@ public sealed class LockPageTests
         await leaving.CancelAsync();
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("nothing")]
     [InlineData("fails")]
     [InlineData("hangs")]

@@ -5,7 +5,7 @@ namespace RaftKv.WebConsole.Tests;
 public sealed class OrdersScalingTests
 {
     // On a busy machine a request may time out by itself, so failed requests count only in the whole story.
-    [Fact, Long]
+    [Fact, Long, Slow]
     public async Task Nothing_is_lost_when_replicas_are_rolled_out_and_moved() =>
         await LiveAsync(sizes: [], rollouts: 1, killsVoter: false);
 

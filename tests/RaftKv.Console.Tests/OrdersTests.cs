@@ -13,7 +13,7 @@ namespace RaftKv.WebConsole.Tests;
 [Long]
 public sealed partial class OrdersTests
 {
-    [Fact]
+    [Fact, Slow]
     public async Task No_order_is_lost_and_each_has_one_invoice_while_replicas_are_killed()
     {
         const int OrdersPerRound = 10;
@@ -55,7 +55,7 @@ public sealed partial class OrdersTests
         await ShopCustomers.RequireCatalogAsync(client, frontEnd, sold);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_page_shows_an_order_and_its_invoice_from_the_feeds()
     {
         await using Browser browser = await Browser.OpenAsync();

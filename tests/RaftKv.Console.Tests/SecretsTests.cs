@@ -57,7 +57,7 @@ public sealed class SecretsTests : IAsyncDisposable
         Assert.Contains("zebra", first, StringComparison.Ordinal);
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("policy", true)]
     [InlineData("authorized", true, Traits = ["Category", "Long"])]
     [InlineData("everybody", true, Traits = ["Category", "Long"])]

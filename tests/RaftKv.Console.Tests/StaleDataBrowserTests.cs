@@ -28,7 +28,7 @@ public sealed partial class StaleDataBrowserTests(SharedBrowser browser) : IClas
         ["keys"] = ("keys", "overwritten"),
     };
 
-    [Fact]
+    [Fact, Slow]
     public async Task Without_a_quorum_every_page_is_marked_as_stale_with_its_age_and_afterwards_it_catches_up()
     {
         await using IBrowserContext window = await browser.NewWindowAsync();
@@ -98,7 +98,7 @@ public sealed partial class StaleDataBrowserTests(SharedBrowser browser) : IClas
         cluster.Heal();
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(401, "session has ended")]
     [InlineData(302, "session has ended")]
     [InlineData(403, "no permission")]

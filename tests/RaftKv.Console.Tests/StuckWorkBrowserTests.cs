@@ -13,7 +13,7 @@ public sealed class StuckWorkBrowserTests
     // The manual's pictures show an ordinary error.
     private static readonly string Text = Browser.TakesPictures ? "Connection refused." : "<img src=x onerror=document.title='run'>";
 
-    [Fact]
+    [Fact, Slow]
     public async Task An_operator_finds_and_fixes_each_kind_of_stuck_work_from_the_overview_and_a_reader_can_only_look()
     {
         await using Browser browser = await Browser.OpenAsync();

@@ -71,6 +71,7 @@ public sealed class ExampleTests : IDisposable
 
     public void Dispose() => _replicas.Dispose();
 
+    [Slow]
     [Fact(Timeout = 900_000)]
     public async Task A_removal_on_one_replica_reloads_the_entry_on_all()
     {
@@ -87,6 +88,7 @@ public sealed class ExampleTests : IDisposable
         Task<string?[]> ReadAllAsync() => Task.WhenAll(Enumerable.Range(0, 3).Select(replica => _replicas.SendAsync(replica, HttpMethod.Get, "tea")));
     }
 
+    [Slow]
     [Fact(Timeout = 900_000)]
     public async Task Grains_and_reminders_survive_a_killed_silo_a_rolling_restart_and_a_full_restart()
     {

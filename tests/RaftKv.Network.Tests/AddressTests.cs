@@ -6,7 +6,7 @@ public sealed class AddressTests
 {
     private const string Names = "node1:7001,node2:7001,node3:7001";
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task The_real_address_is_recorded_when_a_host_name_resolves_to_a_local_one(bool hasBridge)
@@ -26,7 +26,7 @@ public sealed class AddressTests
     }
 
     // The rules of docker run -p 7001:7001, with the container's address on the host itself.
-    [Theory]
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Containers_behind_published_ports_are_recorded_at_their_host_addresses(bool haveDifferentAddresses)
@@ -49,7 +49,7 @@ public sealed class AddressTests
             new Deployment(network, "orders") { Peers = string.Join(',', hosts.Select(static host => $"{host.Address}:7001")) }, hosts);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Pods_behind_a_load_balancer_are_recorded_at_their_own_addresses()
     {
         using TestNetwork network = TestNetwork.Create();
@@ -66,7 +66,7 @@ public sealed class AddressTests
         await FormAndRestartAsync(new Deployment(network, "orders") { Peers = "192.0.2.200:7001" }, hosts);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_cluster_restarts_at_its_old_addresses_while_dns_is_down()
     {
         using TestNetwork network = TestNetwork.Create();
@@ -93,7 +93,7 @@ public sealed class AddressTests
         await lost.Process.ReportsAsync("cannot reach this replica at 192.0.2.200:7001, set Address");
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Instances_in_one_working_directory_use_their_bound_addresses_and_separate_data_directories()
     {
         using TestNetwork network = TestNetwork.Create();

@@ -8,7 +8,7 @@ public sealed class ClientTests
 {
     private const string FolderVariable = "RAFTKV_CLIENT_FOLDER";
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task An_idle_client_notices_that_its_server_moved_and_its_next_write_succeeds()
     {
         if (Environment.GetEnvironmentVariable(FolderVariable) is { } folder)

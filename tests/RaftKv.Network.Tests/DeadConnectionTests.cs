@@ -37,7 +37,7 @@ public sealed class DeadConnectionTests
         await servers[2].ServesAsync();
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_frozen_member_is_detected_although_its_kernel_still_responds()
     {
         using TestNetwork network = TestNetwork.Create();
@@ -47,7 +47,7 @@ public sealed class DeadConnectionTests
         await servers[2].ServesAsync();
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task An_entry_crosses_a_slow_link_even_if_it_takes_longer_than_any_timeout()
     {
         using TestNetwork network = TestNetwork.Create();

@@ -19,7 +19,7 @@ public sealed class MixedReadTests
     private readonly ConcurrentQueue<TimedCall<RegisterCall, string>> _calls = [];
     private int _writeCount;
 
-    [Fact]
+    [Fact, Slow]
     public async Task Reads_are_linearizable_while_a_leader_of_either_release_loses_one_follower_and_then_both()
     {
         string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");

@@ -4,7 +4,7 @@ namespace RaftKv.Tests.Network;
 [Long]
 public sealed class MixedReleaseTests
 {
-    [Fact]
+    [Fact, Slow]
     public async Task A_deployment_without_volumes_is_upgraded_and_rolled_back_pod_by_pod()
     {
         string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_PEERS_APP");
@@ -27,7 +27,7 @@ public sealed class MixedReleaseTests
         }
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_deployment_with_default_directories_is_upgraded_and_then_restores_itself_after_losing_all_disks()
     {
         string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_PEERS_APP");

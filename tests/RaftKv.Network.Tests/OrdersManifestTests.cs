@@ -9,7 +9,7 @@ namespace RaftKv.Tests.Network;
 [Long]
 public sealed class OrdersManifestTests
 {
-    [Fact]
+    [Fact, Slow]
     public async Task The_manifest_pods_pass_their_probes_serve_the_shop_and_keep_the_console_local()
     {
         using TestNetwork network = TestNetwork.Create();

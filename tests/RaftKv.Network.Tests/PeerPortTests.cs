@@ -19,7 +19,7 @@ public sealed class PeerPortTests
             await server.ServesAsync();
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_member_with_several_URLs_is_reached_at_whichever_one_responds()
     {
         using TestNetwork network = TestNetwork.Create();
@@ -42,7 +42,7 @@ public sealed class PeerPortTests
         await other.ServesAsync();
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Idle_connections_to_the_peer_port_do_not_exhaust_file_descriptors()
     {
         const int Limit = 320;

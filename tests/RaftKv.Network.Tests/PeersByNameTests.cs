@@ -9,7 +9,7 @@ public sealed class PeersByNameTests
 {
     private const string Name = "orders.shop.svc";
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Replicas_bootstrap_through_a_DNS_name_and_keep_their_cluster_when_all_addresses_change(bool isIPv6)

@@ -4,7 +4,7 @@ namespace RaftKv.Tests.Network;
 [Long]
 public sealed class SecondDeploymentTests
 {
-    [Fact]
+    [Fact, Slow]
     public async Task An_empty_replica_at_the_address_of_an_evicted_pod_does_not_join()
     {
         using TestNetwork network = TestNetwork.Create();
@@ -24,7 +24,7 @@ public sealed class SecondDeploymentTests
         Assert.All(both, static status => Assert.Null(status.Conflict));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_copied_volume_in_another_deployment_does_not_replace_a_restarting_pod()
     {
         using TestNetwork network = TestNetwork.Create();

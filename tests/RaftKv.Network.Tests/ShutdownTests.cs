@@ -10,7 +10,7 @@ public sealed class ShutdownTests
 
     private static int Rounds => int.Parse(Environment.GetEnvironmentVariable("RAFTKV_ROUNDS") ?? "1", CultureInfo.InvariantCulture);
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public Task Votes_and_leadership_move_while_requests_drain(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, old) =>
@@ -28,7 +28,7 @@ public sealed class ShutdownTests
         return last;
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public Task Stopping_voters_wait_for_paused_learners(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
@@ -42,7 +42,7 @@ public sealed class ShutdownTests
         return [voters[2], .. learners];
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public Task Seven_replicas_shrink_to_three_just_after_a_leader_change(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
@@ -54,7 +54,7 @@ public sealed class ShutdownTests
         return learners[..3];
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public Task Three_ready_learners_take_over_when_all_voters_stop_at_once(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
@@ -64,7 +64,7 @@ public sealed class ShutdownTests
         return learners;
     });
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_StatefulSet_keeps_its_voters_at_the_lowest_ordinals_and_restarts_with_three_pods()
     {
         using TestNetwork network = TestNetwork.Create();

@@ -17,7 +17,7 @@ public sealed class SlowRefusalTests
         }
         """;
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("127.0.0.1")]
     [InlineData("closed")]
     public async Task A_dial_reports_a_refusal_that_arrives_after_its_next_attempt_has_started(string peer)

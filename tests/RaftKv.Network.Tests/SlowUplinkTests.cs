@@ -16,7 +16,7 @@ public sealed class SlowUplinkTests
     private readonly ConcurrentQueue<string> _acknowledgedKeys = [];
     private int _writeCount;
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_leader_hands_over_and_no_acknowledged_write_is_lost()
     {
         using TestNetwork network = TestNetwork.Create();
@@ -38,7 +38,7 @@ public sealed class SlowUplinkTests
     }
 
     // The last release neither starts a trial nor takes part in one, so the leader may stay.
-    [Fact]
+    [Fact, Slow]
     public async Task Beside_the_last_release_no_acknowledged_write_is_lost_with_either_as_the_leader()
     {
         string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");

@@ -13,7 +13,7 @@ public sealed class FullUpgradeTests
 
     private string Expected => string.Join(", ", "sold locked optimistic tokens handled".Split(' ').Select(what => $"{_tokens.Count} {what}"));
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task Three_replicas_upgrade_one_by_one_while_all_features_are_in_use()
     {
         Requires.Tls();

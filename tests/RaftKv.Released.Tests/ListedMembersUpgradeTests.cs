@@ -9,7 +9,7 @@ public sealed class ListedMembersUpgradeTests
     private readonly ConcurrentDictionary<long, Func<string, Task<string?>>> _members = [];
     private readonly ConcurrentQueue<(long Member, string Key)> _acknowledged = [];
 
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData("")]
     [InlineData("5f0c9d2e7b8a41c3a6e1d4b7f2093c58")]
     public async Task Three_members_are_upgraded_one_by_one_under_writes_and_lose_nothing(string secret)

@@ -40,7 +40,7 @@ public sealed class MixedAttestationTests
         };
     }
 
-    [Fact, Long]
+    [Fact, Long, Slow]
     public async Task A_mixed_cluster_attests_a_whole_pass_under_each_leader_without_a_false_alarm()
     {
         LibraryContext release = MixedObjectTests.LastRelease();

@@ -10,7 +10,7 @@ public sealed class MixedBackupTests : IAsyncDisposable
 
     private RestoreOptions Backups => new() { Folder = Path.Combine(_folder.Path, "backups") };
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task Both_builds_continue_one_backup_chain_and_can_restore_it()
     {
         string released = Requires.Release();

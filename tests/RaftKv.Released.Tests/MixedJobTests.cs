@@ -11,7 +11,7 @@ public sealed class MixedJobTests
 {
     private const string Name = "report";
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task Each_operation_works_on_the_released_replica_and_every_due_time_completes_once()
     {
         LibraryContext libraries = MixedObjectTests.LastRelease();

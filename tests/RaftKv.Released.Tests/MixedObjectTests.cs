@@ -7,7 +7,7 @@ namespace RaftKv.Released.Tests;
 /// <summary>Replicas of an object run with a release's libraries and with today's in one cluster.</summary>
 public sealed class MixedObjectTests
 {
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task An_object_is_upgraded_from_the_released_libraries_to_the_current_ones_and_rolled_back()
     {
         LibraryContext libraries = LastRelease();
@@ -41,7 +41,7 @@ public sealed class MixedObjectTests
         }
     }
 
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Both_releases_agree_on_the_outcome_of_a_command_that_only_one_can_apply(bool isReleaseFixed)

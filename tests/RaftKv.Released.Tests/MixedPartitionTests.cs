@@ -14,7 +14,7 @@ public sealed class MixedPartitionTests
     private readonly Dictionary<string, Func<Task>[]> _replicas = [];
     private int _overlaps;
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task Every_partition_has_exactly_one_owner_through_an_upgrade_and_a_rollback()
     {
         using TemporaryFolder folder = new();

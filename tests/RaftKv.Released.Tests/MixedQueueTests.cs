@@ -14,7 +14,7 @@ public sealed class MixedQueueTests
 {
     private static readonly TakeOptions Twice = new() { WaitTimeout = TimeSpan.Zero, AttemptsMax = 2 };
 
-    [Fact, External]
+    [Fact, External, Slow]
     public Task Consumers_of_both_releases_share_items_and_respect_claims_delays_and_dead_letters() =>
         RunAsync(async (store, old) =>
         {
@@ -43,7 +43,7 @@ public sealed class MixedQueueTests
             Assert.Equal(0, await store.CountAsync(KeyRange.Prefix($"{Name}/")));
         });
 
-    [Fact, External]
+    [Fact, External, Slow]
     public Task Racing_consumers_of_both_releases_complete_each_item_once_and_none_early() => RunAsync(async (store, old) =>
     {
         TakeOptions noWait = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = TimeSpan.FromHours(1) };
@@ -70,7 +70,7 @@ public sealed class MixedQueueTests
         }
     });
 
-    [Fact, External]
+    [Fact, External, Slow]
     public Task Consumers_of_both_releases_take_the_items_of_a_group_in_order_and_one_at_a_time() => RunAsync(async (store, old) =>
     {
         for (int number = 0; number < 6; number++)

@@ -41,7 +41,7 @@ public sealed class MixedTransferTests
         };
     }
 
-    [Theory, Long]
+    [Theory, Long, Slow]
     [InlineData(false, true, false)]
     [InlineData(false, false, true)]
     [InlineData(true, true, false)]

@@ -9,7 +9,7 @@ public sealed class MixedTransportTests
     private readonly ConcurrentDictionary<long, Action<long, long?, byte[]>> _network = new();
     private readonly Dictionary<long, Func<string, Task<string?>>> _members = [];
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task A_cluster_with_a_custom_transport_is_upgraded_and_rolled_back_one_member_at_a_time()
     {
         LibraryContext release = MixedObjectTests.LastRelease();

@@ -13,7 +13,7 @@ public sealed class MixedWitnessTests
     private const int Witness = 2;
     private const string Secret = "7Gq2xLw9Zr4Tb1Vn8Kd3Hs6Yc5Mf0Pj";
 
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Each_full_member_serves_with_the_witness_while_the_other_is_stopped(bool isWitnessReleased)
@@ -47,6 +47,7 @@ public sealed class MixedWitnessTests
         }
     }
 
+    [Slow]
     [Theory, External, InlineData(0), InlineData(1)]
     public async Task A_follower_keeps_its_lock_under_a_leader_of_the_other_build_until_its_key_is_deleted(int leader)
     {
@@ -67,7 +68,7 @@ public sealed class MixedWitnessTests
     }
 
     // The erasure releases the log, so the witness needs a snapshot. A witness of 0.10 cannot do without the state.
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData(true, false, false)]
     [InlineData(false, true, false)]
     [InlineData(true, true, false)]

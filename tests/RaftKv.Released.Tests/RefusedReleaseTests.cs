@@ -71,7 +71,7 @@ public sealed class RefusedReleaseTests : IAsyncDisposable
         };
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(true, "")]
     [InlineData(true, Secret)]
     [InlineData(false, "")]
@@ -96,7 +96,7 @@ public sealed class RefusedReleaseTests : IAsyncDisposable
         Assert.Equal("before beside refused rolled", await _members[2]("local keys"));
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(true, "")]
     [InlineData(false, Secret)]
     public async Task Empty_members_bootstrap_no_cluster_beside_a_refused_member_that_has_the_data(bool isSurvivorOld, string secret)
@@ -115,7 +115,7 @@ public sealed class RefusedReleaseTests : IAsyncDisposable
         await Until.True(() => HasRemedy(_logs[0], CannotSendEvent), "the remedy is logged");
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(true, "")]
     [InlineData(true, Secret)]
     [InlineData(false, "")]
@@ -132,7 +132,7 @@ public sealed class RefusedReleaseTests : IAsyncDisposable
         Assert.Equal("1", await _members[0]("members"));
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(true, "new peer", "")]
     [InlineData(false, "new peer", Secret)]
     [InlineData(true, "new peer that finds only itself", Secret)]
@@ -154,7 +154,7 @@ public sealed class RefusedReleaseTests : IAsyncDisposable
         Assert.Equal("1", await _members[0]("members"));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_member_behind_a_custom_transport_is_refused()
     {
         ConcurrentDictionary<long, Action<long, long?, byte[]>> network = new();
@@ -172,7 +172,7 @@ public sealed class RefusedReleaseTests : IAsyncDisposable
         Assert.Null(await _members[0]("ready"));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Servers_log_the_remedy_on_both_sides_and_the_quorum_serves()
     {
         string cluster = string.Join(',', _addresses.Select(static (address, at) => $"m{at}=http://{address}"));

@@ -33,7 +33,7 @@ public sealed class ReleasedForcedClusterTests
         Assert.Equal("without the first", (await third.GetAsync("later"))?.ValueText);
     }
 
-    [Theory]
+    [Theory, Slow]
     [MemberData(nameof(ReleasedFiles.ReleasesWithRecoveries), MemberType = typeof(ReleasedFiles))]
     public async Task A_forced_state_machine_with_Peers_grows_to_three_voters_that_keep_its_data_after_it_stops(string release)
     {
@@ -60,7 +60,7 @@ public sealed class ReleasedForcedClusterTests
         Assert.Equal(1, await WordCountMachine.CountAsync(second, "later"));
     }
 
-    [Theory]
+    [Theory, Slow]
     [MemberData(nameof(ReleasedFiles.ReleasesWithRecoveries), MemberType = typeof(ReleasedFiles))]
     public async Task A_forced_server_grows_to_three_voters_that_keep_its_data_after_it_stops(string release)
     {

@@ -11,7 +11,7 @@ namespace RaftKv.Released.Tests;
 public sealed class ReleasedGrowthTests
 {
     // Growing mostly waits for promotions, so the releases run side by side. The rows of a theory would run one after another.
-    [Long]
+    [Long, Slow]
     [Fact]
     public Task A_single_member_application_grows_to_three_members_that_keep_its_data_after_it_stops()
     {

@@ -6,7 +6,7 @@ namespace RaftKv.Released.Tests;
 [Long]
 public sealed class ReleasedLogDirectoryTests
 {
-    [Theory]
+    [Theory, Slow]
     [InlineData("server")]
     [InlineData("taken-over")]
     public async Task A_released_directory_opens_with_all_its_data_before_and_after_its_log_is_moved(string name)

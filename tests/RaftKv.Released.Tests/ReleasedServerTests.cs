@@ -11,7 +11,7 @@ public sealed class ReleasedServerTests
     public static MatrixTheoryData<string, string> Directories() =>
         new(Releases().Select(release => release.Data), ["server", "taken-over", "restored", "restored-and-used"]);
 
-    [Theory]
+    [Theory, Slow]
     [MemberData(nameof(Directories))]
     public async Task A_server_directory_opens_with_all_its_data_and_keeps_later_writes(string release, string name)
     {
@@ -19,7 +19,7 @@ public sealed class ReleasedServerTests
         await OpensWholeAsync(files.PathOf(name), files.Seen(name == "restored" ? "server" : name));
     }
 
-    [Theory]
+    [Theory, Slow]
     [MemberData(nameof(Releases))]
     public async Task A_server_snapshot_is_restored_with_all_its_data(string release)
     {

@@ -11,7 +11,7 @@ public sealed class ReleasedSurvivorTests : IAsyncDisposable
     private readonly string[] _peerUrls = [ServerProcess.FreeUrl(), ServerProcess.FreeUrl(), ServerProcess.FreeUrl()];
     private readonly List<ServerProcess> _running = [];
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Empty_members_beside_a_survivor_advise_recovery_instead_of_bootstrapping(bool isReleased)

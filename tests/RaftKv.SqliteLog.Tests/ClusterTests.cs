@@ -23,7 +23,7 @@ public sealed class ClusterTests
         await AgreeAsync(cluster, revision);
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("UPDATE entries SET entry = zeroblob(length(entry)) WHERE idx = (SELECT max(idx) - 1 FROM entries)")]
     [InlineData("DELETE FROM entries WHERE idx >= (SELECT max(idx) - 1 FROM entries)")]
     [InlineData("UPDATE hard_states SET state = x'00' WHERE grp = 0")]

@@ -8,7 +8,7 @@ public sealed class QueueGroupSimulationTests
 {
     private const int ScenarioCount = 8;
 
-    [Fact]
+    [Fact, Slow]
     public void The_first_scenarios_with_groups_keep_their_order()
     {
         var scenarios = Enumerable.Range(1, 1000).Select(static seed => StoreSimulation.Draw((ulong)seed))

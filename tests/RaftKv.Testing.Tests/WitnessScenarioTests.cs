@@ -6,7 +6,7 @@ namespace RaftKv.Testing.Tests;
 /// <summary>One random scenario in 24 has a witness, so the general ranges of seeds contain only a few.</summary>
 public sealed class WitnessScenarioTests
 {
-    [Fact, Long]
+    [Fact, Long, Slow]
     public void Clusters_with_a_witness_make_progress_while_one_member_fails()
     {
         Simulation simulation = StoreSimulation.Runner;

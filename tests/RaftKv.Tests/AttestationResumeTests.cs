@@ -10,7 +10,7 @@ public sealed class AttestationResumeTests
     private const int SliceTicks = 10;
     private const int Slices = 4;
 
-    [Theory, Long]
+    [Theory, Long, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public void Attestation_resumes_after_a_leader_change_and_after_a_restart_of_all_members(bool restartsAll)

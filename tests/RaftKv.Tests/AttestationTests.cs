@@ -50,6 +50,7 @@ public sealed class AttestationTests
         Assert.Equal("value 7", (await ReadAsync(trio.Stores[Odd], "k7"))!.ValueText);
     }
 
+    [Slow]
     [Theory(Timeout = 900_000)]
     [InlineData("read", false)]
     [InlineData("read", true, Traits = ["Category", "Long"])]

@@ -29,7 +29,7 @@ public sealed class ClusterAllocationTests
     [Fact]
     public void An_uncontended_lock_stays_within_its_allocation_budget() => AssertBytesEach(24_000, LockAndReleaseAsync);
 
-    [Fact]
+    [Fact, Slow]
     public void The_handover_of_a_lock_stays_within_its_allocation_budget() =>
         AssertBytesEach(70_000, static (store, _) => LockAndReleaseAsync(store, "one"));
 

@@ -29,7 +29,7 @@ public sealed class ConnectionProviderTests
     [InlineData("/run/raftkv/a-directory-whose-name-is-longer-than-any-label-of-a-host-name/member-#")]
     [InlineData("member..#")]
     [InlineData("/run/member-#")]
-    [Long]
+    [Long, Slow]
     public async Task Members_with_a_secret_connect_whether_or_not_their_addresses_are_host_names(string host)
     {
         await using Cluster cluster = await Cluster.StartAsync(host: host);
@@ -46,7 +46,7 @@ public sealed class ConnectionProviderTests
     [InlineData(Fault.StreamThrows, "its stream failed: the cable is cut")]
     [InlineData(Fault.StreamHangs, "nothing was received from it")]
     [InlineData(Fault.StreamBlocks, "nothing was received from it")]
-    [Long]
+    [Long, Slow]
     public async Task A_leader_whose_streams_fail_logs_the_reason_and_loses_no_acknowledged_write(Fault fault, string words)
     {
         await using Cluster cluster = await Cluster.StartAsync();
@@ -80,7 +80,7 @@ public sealed class ConnectionProviderTests
     }
 
     // The cases run together, because in each the other members wait a minute for the hanging one before they bootstrap.
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task A_provider_that_hangs_and_ignores_cancellation_does_not_block_shutdown()
     {

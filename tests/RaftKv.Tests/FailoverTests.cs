@@ -37,7 +37,7 @@ public sealed class FailoverTests : IAsyncDisposable
 
     /// <summary><c>RAFTKV_FAULT_SECONDS</c> sets the duration, and <c>RAFTKV_SEED</c> the sequence of faults.</summary>
     [Fact]
-    [Long]
+    [Long, Slow]
     public async Task Random_resets_and_refusals_of_one_followers_connections_cause_no_election()
     {
         (int leader, KeyValueStore[] followers) = await StartAsync(TimeProvider.System);

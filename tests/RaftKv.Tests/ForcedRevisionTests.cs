@@ -31,7 +31,7 @@ public sealed class ForcedRevisionTests
         await Assert.ThrowsAsync<CompactedException>(async () => await forced.GetAsync("counter", new ReadOptions { Revision = lostToken }));
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

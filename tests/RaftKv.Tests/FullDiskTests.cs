@@ -9,7 +9,7 @@ public sealed class FullDiskTests
 {
     private const int ValueBytes = 20_000;
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task A_full_disk_rejects_puts_until_deletions_and_compaction_free_space()
     {
@@ -43,7 +43,7 @@ public sealed class FullDiskTests
         await UntilTakenAsync(member.Store);
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task A_real_file_system_of_200_MB_is_filled_emptied_and_filled_again()
     {

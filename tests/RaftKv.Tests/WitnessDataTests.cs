@@ -20,7 +20,7 @@ public sealed class WitnessDataTests
     [Theory, InlineData(2), InlineData(3)]
     public void A_witness_whose_addition_needs_its_vote_drops_its_data_afterwards(ulong seed) => AssertPasses([seed]);
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public void A_witness_whose_role_is_committed_keeps_no_value() =>
         AssertPasses(Enumerable.Range(0, Seeds.Rounds(10 * WitnessDataStory.PlotCount)).Select(static i => Seeds.First + (ulong)i));

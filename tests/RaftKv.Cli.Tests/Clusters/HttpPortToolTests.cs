@@ -8,7 +8,7 @@ public sealed class HttpPortToolTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(HttpProtocols.Http1AndHttp2, "http")]
     [InlineData(HttpProtocols.Http2, "https")]

@@ -36,7 +36,7 @@ public abstract partial class DoctorTests
         Assert.True((bool)JsonNode.Parse(await examining)!["healthy"]!);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_doctor_reports_a_stopped_member_and_then_the_lost_quorum_with_its_survivor()
     {
         await using IExaminedCluster cluster = Create(3);
@@ -54,7 +54,7 @@ public abstract partial class DoctorTests
         Assert.Contains($"stop member {names[0]},", (string?)lost["nextStep"], StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_doctor_reports_lag_for_a_member_whose_disk_hangs()
     {
         const int Quick = 30;
@@ -67,7 +67,7 @@ public abstract partial class DoctorTests
         Assert.Equal([await cluster.NameAsync(2)], MembersOf(lag));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_doctor_reports_a_slow_disk()
     {
         await using IExaminedCluster cluster = Create(1);
@@ -79,7 +79,7 @@ public abstract partial class DoctorTests
         Assert.Equal([await cluster.NameAsync(0)], MembersOf(slow));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Low_disk_space_is_a_warning_and_a_full_disk_is_critical()
     {
         using SmallFileSystem disk = new(megabytes: 200);
@@ -100,7 +100,7 @@ public abstract partial class DoctorTests
         Assert.DoesNotContain("quota", report["findings"]!.ToJsonString(), StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_doctor_reports_a_nearly_full_quota_and_then_the_alarm_which_its_advice_clears()
     {
         await using IExaminedCluster cluster = Create(1);
@@ -119,7 +119,7 @@ public abstract partial class DoctorTests
         await ExpectHealthyAsync(cluster, before: () => stays ? Tool.SucceedAsync(["disarm", .. cluster.Flags]) : Task.CompletedTask);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_doctor_reports_a_history_that_is_much_larger_than_the_data()
     {
         await using IExaminedCluster cluster = Create(1);
@@ -131,7 +131,7 @@ public abstract partial class DoctorTests
         Assert.Contains(nameof(KeyValueStoreOptions.HistoryBytesMax), (string?)history["nextStep"], StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_doctor_detects_diverged_members_by_their_hashes()
     {
         await using IExaminedCluster cluster = Create(2);

@@ -9,7 +9,7 @@ public sealed class ImportCommandTests
 {
     private const string ItemId = "0000000000000000007-0123456789abcdef-01767225600000";
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(OperatedCluster.Application, OperatedCluster.Server)]
     [InlineData(OperatedCluster.Server, OperatedCluster.Application)]
     [InlineData(OperatedCluster.Etcd, OperatedCluster.Etcd, Traits = ["Category", "External"])]
@@ -117,7 +117,7 @@ public sealed class ImportCommandTests
         Assert.Equal("Imported 100 keys: 0 created, 0 overwritten, 100 unchanged.", await cluster.RunAsync(0, "import", file));
     }
 
-    [Theory, Long]
+    [Theory, Long, Slow]
     [InlineData(OperatedCluster.Application)]
     [InlineData(OperatedCluster.Server)]
     public async Task Fifty_thousand_records_from_a_pipe_take_few_transactions(string kind)

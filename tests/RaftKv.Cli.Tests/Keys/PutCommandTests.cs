@@ -6,7 +6,7 @@ namespace RaftKv.Cli.Tests.Keys;
 /// <summary><c>raftkv put</c> with expiring keys and conditions.</summary>
 public sealed class PutCommandTests
 {
-    [Theory]
+    [Theory, Slow]
     [InlineData(OperatedCluster.Application)]
     [InlineData(OperatedCluster.Server)]
     [InlineData(OperatedCluster.Etcd, Traits = ["Category", "External"])]
@@ -66,7 +66,7 @@ public sealed class PutCommandTests
         Assert.Equal(2, exitCode);
     }
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task A_member_of_the_last_release_accepts_puts_and_imports()
     {
         string program = Path.Combine(Path.GetDirectoryName(Requires.Release())!, "..", "application", "RaftKv.PeersApp.dll");

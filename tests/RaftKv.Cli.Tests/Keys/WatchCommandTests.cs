@@ -56,7 +56,7 @@ public sealed class WatchCommandTests
         await watch.PrintsAsync("--from-revision 4");
     }
 
-    [Fact, Long]
+    [Fact, Long, Slow]
     public async Task A_watch_on_a_member_that_is_cut_off_ends_instead_of_staying_silent()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers { RequestTimeout = TimeSpan.FromSeconds(5) }.StartAsync(2);

@@ -6,7 +6,7 @@ namespace RaftKv.Cli.Tests.Offline;
 /// <summary>What the program writes is durable when it says so, and nobody else can read it.</summary>
 public sealed class FileSafetyTests
 {
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task Saving_a_snapshot_fails_if_any_flush_fails()
     {
@@ -20,7 +20,7 @@ public sealed class FileSafetyTests
         await RequireFailureAsync("fsync", 1, command);
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData("fdatasync", 2)]
     [InlineData("fsync", 7)]

@@ -116,7 +116,7 @@ public sealed class OfflineToolTests : IDisposable
     }
 
     [Theory]
-    [External]
+    [External, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_member_on_a_read_only_mount_is_checked_inspected_and_salvaged(bool isLogElsewhere)

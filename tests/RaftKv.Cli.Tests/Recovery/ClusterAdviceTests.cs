@@ -17,7 +17,7 @@ public sealed class ClusterAdviceTests : IAsyncDisposable
     private readonly Dictionary<int, IPEndPoint> _addresses =
         Enumerable.Range(1, 3).ToDictionary(static id => id, static _ => new IPEndPoint(IPAddress.Loopback, TestServer.FreePort()));
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_member_that_has_restored_by_its_setting_keeps_refusing_until_the_operator_chooses(bool keepsBackup)

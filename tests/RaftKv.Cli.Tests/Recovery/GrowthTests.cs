@@ -10,7 +10,7 @@ public sealed class GrowthTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();
 
-    [Theory, Long]
+    [Theory, Long, Slow]
     [InlineData("serve --force-new-cluster")]
     [InlineData("force-new-cluster")]
     [InlineData("snapshot restore")]
@@ -45,7 +45,7 @@ public sealed class GrowthTests : IDisposable
         await cluster.GrowAndLoseFirstMemberAsync();
     }
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task New_members_join_a_cluster_that_a_release_has_forced_and_still_leads()
     {
         string released = Requires.Release();
@@ -58,7 +58,7 @@ public sealed class GrowthTests : IDisposable
         await cluster.GrowAndLoseFirstMemberAsync();
     }
 
-    [Theory, Long]
+    [Theory, Long, Slow]
     [InlineData("ClusterRecovery.ForceNewCluster")]
     [InlineData("StoreRecovery.ForceNewCluster")]
     [InlineData("StoreRecovery.Restore")]

@@ -4,7 +4,7 @@ namespace RaftKv.Cli.Tests.Recovery;
 [External]
 public sealed class InterruptedCommandTests
 {
-    [Theory]
+    [Theory, Slow]
     [InlineData(DirectoryKind.KilledStore)]
     [InlineData(DirectoryKind.Counter)]
     [InlineData(DirectoryKind.Groups)]
@@ -21,7 +21,7 @@ public sealed class InterruptedCommandTests
         });
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("backup", "--embedded", "")]
     [InlineData("snapshot", "--embedded --members=1=127.0.0.1:1,2=127.0.0.1:2", "1")]
     [InlineData("snapshot", "--wal-dir=LOG", "")]
@@ -51,7 +51,7 @@ public sealed class InterruptedCommandTests
         });
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(DirectoryKind.Store, "salvage")]
     [InlineData(DirectoryKind.KilledStore, "salvage")]
     [InlineData(DirectoryKind.LocalStore, "salvage")]

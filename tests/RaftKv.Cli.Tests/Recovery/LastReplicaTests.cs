@@ -75,7 +75,7 @@ public sealed class LastReplicaTests(LastReplica replica) : IClassFixture<LastRe
         Assert.Equal(replica.States[replica.StoredRevision], await ReadAsync(forced));
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("lost log", "has lost its log")]
     [InlineData("truncated log", ".wal.damaged")]
     [InlineData("lease page", "store.db.damaged")]

@@ -8,7 +8,7 @@ public sealed class RecoveryMatrixTests
 
     public static TheoryData<DirectoryKind> Kinds => [.. Enum.GetValues<DirectoryKind>()];
 
-    [Theory]
+    [Theory, Slow]
     [MemberData(nameof(Kinds))]
     public async Task A_command_keeps_its_promise_or_leaves_the_start_as_it_was(DirectoryKind kind)
     {

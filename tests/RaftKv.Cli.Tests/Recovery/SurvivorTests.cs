@@ -54,7 +54,7 @@ public sealed class SurvivorTests : IDisposable
         Assert.Equal(Outcome.AllData, (await RecoveryCommand.StartRaisedAsync(member)).Data);
     }
 
-    [Fact, Long]
+    [Fact, Long, Slow]
     public async Task A_survivor_that_has_replaced_its_lost_identity_serves_after_it_is_forced()
     {
         using StoppedMember member = await StoppedMember.CreateAsync(DirectoryKind.Survivor);
@@ -125,7 +125,7 @@ public sealed class SurvivorTests : IDisposable
         Assert.Contains("resumes in its old cluster", refused.Log, StringComparison.Ordinal);
     }
 
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_restored_server_stops_for_its_old_cluster_and_serves_once_that_is_gone(bool lacksMarker)
@@ -165,7 +165,7 @@ public sealed class SurvivorTests : IDisposable
         Assert.All(logs, static log => Assert.Contains("Stop the members of the old cluster", log, StringComparison.Ordinal));
     }
 
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData("")]
     [InlineData("member")]
     public async Task A_directory_that_the_user_may_not_read_is_named_with_the_remedy(string part)

@@ -136,7 +136,7 @@ public sealed class LogDirectoryTests : IDisposable
         Assert.Equal(1, await PutAsync("new", Wal("wal")));
     }
 
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task An_etcd_that_ran_after_a_restore_is_taken_over_with_its_writes(bool isLogCopied)

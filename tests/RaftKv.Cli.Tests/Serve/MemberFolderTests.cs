@@ -38,7 +38,7 @@ public sealed class MemberFolderTests : IDisposable
         "--heartbeat-interval=20", "--election-timeout=200",
     ];
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [MemberData(nameof(Pasts))]
     public async Task A_restored_member_folder_is_served(Past past)
@@ -119,7 +119,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal("backup first mistake", await ServeSetAsideAsync());
     }
 
-    [Theory]
+    [Theory, Slow]
     [MemberData(nameof(Pasts))]
     public async Task A_copy_of_the_member_folder_contains_the_entire_state_of_the_member(Past past)
     {
@@ -157,7 +157,7 @@ public sealed class MemberFolderTests : IDisposable
         }
     }
 
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Writes_that_etcd_made_after_a_trial_run_of_raftkv_are_served(bool isFirstLayout)
@@ -190,7 +190,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal("first second", await ServeAsync());
     }
 
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData(false, "etcd")]
     [InlineData(false, "raftkv")]
     [InlineData(true, "etcd")]
@@ -216,7 +216,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal(chosen == "etcd" ? "etcd first" : "first raftkv", await ServeAsync());
     }
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task A_role_change_that_is_only_in_the_log_of_a_killed_raftkv_counts_as_a_write()
     {
         await RunEtcdAsync("first");
@@ -229,7 +229,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Contains("both etcd and raftkv have written", await RefuseAsync(), StringComparison.Ordinal);
     }
 
-    [Theory, External]
+    [Theory, External, Slow]
     [MemberData(nameof(Pasts))]
     public async Task Starting_etcd_by_mistake_without_writing_loses_no_data(Past past)
     {
@@ -257,7 +257,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal(served, await ServeAsync());
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

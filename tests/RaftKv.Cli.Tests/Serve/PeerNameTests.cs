@@ -6,7 +6,7 @@ namespace RaftKv.Cli.Tests.Serve;
 [Long]
 public sealed class PeerNameTests
 {
-    [Fact]
+    [Fact, Slow]
     public async Task A_wildcard_certificate_matches_any_name_of_the_peers_address()
     {
         using TestNetwork network = TestNetwork.Create();
@@ -24,7 +24,7 @@ public sealed class PeerNameTests
             await ServesAsync(server);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_advertised_name_matches_the_initial_cluster_by_any_of_its_addresses()
     {
         using TestNetwork network = TestNetwork.Create();

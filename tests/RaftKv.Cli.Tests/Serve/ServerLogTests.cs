@@ -23,7 +23,7 @@ public sealed class ServerLogTests : IDisposable
         Assert.Contains("leaves the cluster without a quorum", stopping.Log, StringComparison.Ordinal);
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task The_log_has_the_lines_that_tools_wait_for_and_a_removed_member_exits_with_zero()
     {

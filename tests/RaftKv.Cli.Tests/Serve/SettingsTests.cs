@@ -97,7 +97,7 @@ public sealed class SettingsTests : IDisposable
         Assert.DoesNotContain("no effect", run.Log, StringComparison.Ordinal);
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task A_null_data_directory_means_the_default_unless_a_directory_named_null_has_data()
     {

@@ -82,7 +82,7 @@ public sealed class ThrowingObserverTests
         Assert.Empty(expectedPoints.Except(observers.ReachedPoints));
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public Task An_embedded_store_works_whichever_event_or_instrument_throws() => ThrowAtEachPointAsync(
         "RaftKv",
@@ -93,7 +93,7 @@ public sealed class ThrowingObserverTests
             await UseStoreAsync(cluster.Stores[0], () => needsFailover ? cluster.TransferLeadershipAsync() : Task.CompletedTask);
         });
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task A_client_works_whichever_event_or_instrument_throws()
     {

@@ -43,7 +43,7 @@ public sealed class CommitOrderTests(Homes homes)
         Assert.Equal(0, await store.CountAsync(KeyRange.Prefix("operations/")));
     }
 
-    [Long]
+    [Long, Slow]
     [Theory, MemberData(nameof(Kinds))]
     public async Task A_transaction_has_room_for_128_operations_with_items_in_any_order(Home home)
     {
@@ -57,7 +57,7 @@ public sealed class CommitOrderTests(Homes homes)
         Assert.Equal(items.Select(static item => item.Id), (await DrainAsync(store, "full")).Select(static item => item.Id));
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(Home.Embedded, false)]
     [InlineData(Home.Embedded, true)]

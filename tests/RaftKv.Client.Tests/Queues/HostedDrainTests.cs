@@ -15,7 +15,7 @@ public sealed class HostedDrainTests(Homes homes)
 
     private static readonly JsonTypeInfo<int> Number = JsonSerializerOptions.Default.GetTypeInfo<int>();
 
-    [Long]
+    [Long, Slow]
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
     public async Task Handlers_run_each_item_of_a_backlog_once(Home home)
     {

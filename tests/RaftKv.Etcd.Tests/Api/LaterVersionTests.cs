@@ -105,7 +105,7 @@ public sealed class LaterVersionTests : IDisposable
         Assert.Equal(60, count);
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task A_traced_call_is_exported_to_the_collector_as_part_of_the_client_trace()
     {

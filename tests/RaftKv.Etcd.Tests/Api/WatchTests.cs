@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>One stream with many watches, as etcd's own client and Kubernetes use it.</summary>
 public sealed class WatchTests
 {
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task Thousands_of_watches_share_a_stream_and_progress_is_reported_after_their_events()
     {

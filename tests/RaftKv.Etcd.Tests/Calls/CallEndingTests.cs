@@ -94,7 +94,7 @@ public sealed class CallEndingTests : IDisposable
         Assert.Equal(Success, await EndingOfAsync(response));
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(FastPath)]
     [InlineData(Library)]
     public async Task Stalled_readers_that_exhaust_the_memory_budget_are_ended_as_resource_exhausted(string type)

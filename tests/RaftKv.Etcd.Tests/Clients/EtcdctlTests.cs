@@ -8,7 +8,7 @@ public sealed class EtcdctlTests
 {
     public static TheoryData<string> Stories => new(Story.Names);
 
-    [Theory, External]
+    [Theory, External, Slow]
     [MemberData(nameof(Stories))]
     public async Task Etcdctl_commands_print_the_same_output_as_with_etcd(string name)
     {

@@ -12,7 +12,7 @@ public sealed class ForeignClientTests
         await ClientScript.RunAsync("python-etcd3.py", $"{server.Port}");
     }
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task The_Node_client_works_against_a_cluster_of_three_members()
     {
         TestServer[] servers = await TestServer.StartThreeAsync();

@@ -27,7 +27,7 @@ public sealed class KubernetesTests
         weight: 12
         """;
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task A_Kubernetes_control_plane_runs_on_the_server_and_continues_after_the_server_is_killed()
     {
         await using ControlPlane cluster = await ControlPlane.StartAsync();

@@ -9,7 +9,7 @@ public sealed class ChartTests
 {
     private static readonly string Server = Path.Combine(AppContext.BaseDirectory, "RaftKv.Cli.dll");
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task Kubernetes_accepts_the_manifests_under_the_restricted_pod_security_level()
     {
         string[] manifests =
@@ -78,7 +78,7 @@ public sealed class ChartTests
         Assert.Equal("raftkv-shop", $"{service["metadata"]["labels"][monitor["jobLabel"]]}");
     }
 
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Members_with_the_rendered_arguments_form_a_cluster_and_add_a_fourth_member(bool hasTls)

@@ -17,7 +17,7 @@ public sealed class CallComparisonTests : IAsyncDisposable
 
     public async ValueTask DisposeAsync() => await BothAsync(cluster => cluster.DisposeAsync().AsTask());
 
-    [Theory, External]
+    [Theory, External, Slow]
     [MemberData(nameof(Rounds))]
     public async Task RaftKv_and_etcd_respond_identically_to_random_calls(int seed)
     {

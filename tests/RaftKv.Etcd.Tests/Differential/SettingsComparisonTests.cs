@@ -9,7 +9,7 @@ public sealed class SettingsComparisonTests
 {
     public static TheoryData<int> Rounds => Seeds.Take(2);
 
-    [Theory, External]
+    [Theory, External, Slow]
     [MemberData(nameof(Rounds))]
     public async Task RaftKv_and_etcd_interpret_random_settings_identically(int seed)
     {

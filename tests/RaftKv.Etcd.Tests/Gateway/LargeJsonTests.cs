@@ -33,7 +33,7 @@ public sealed class LargeJsonTests : IAsyncLifetime
         _folder.Dispose();
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("URL-safe", false, 8)]
     [InlineData("standard", true, 20)]
     public async Task Concurrent_puts_are_served_or_refused_without_effect(string base64, bool returnsPrevious, int puts)
@@ -52,7 +52,7 @@ public sealed class LargeJsonTests : IAsyncLifetime
         Assert.Equal($"{1 + served}", (string?)(await _seat.SucceedAsync("kv/range", """{"key":"aw==","keys_only":true}"""))["kvs"]![0]!["version"]);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Small_writes_with_large_responses_are_served_or_refused_without_effect()
     {
         await PutAsync("k");
@@ -65,7 +65,7 @@ public sealed class LargeJsonTests : IAsyncLifetime
         Assert.Equal($"{served}", (string?)(await _seat.SucceedAsync("kv/range", """{"key":"bg=="}"""))["kvs"]![0]!["version"]);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Large_requests_on_streams_are_served_or_refused()
     {
         byte[] request = Encoding.ASCII.GetBytes($$"""{"ID":"7","unknown":"{{new string('x', ValueBytes)}}"}""");
@@ -75,7 +75,7 @@ public sealed class LargeJsonTests : IAsyncLifetime
             response => Assert.Equal("7", response.GetProperty("result").GetProperty("ID").GetString()));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Each_observer_of_an_election_gets_a_large_value()
     {
         await _seat.SucceedAsync("lease/grant", """{"ID":"9","TTL":"600"}""");
@@ -95,7 +95,7 @@ public sealed class LargeJsonTests : IAsyncLifetime
         AssertSound();
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_call_over_a_WebSocket_gets_its_whole_response_and_releases_the_memory()
     {
         await PutAsync("k");

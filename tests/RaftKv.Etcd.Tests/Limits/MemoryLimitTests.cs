@@ -34,7 +34,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
         _folder.Dispose();
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(1)]
     [InlineData(200)]
     public async Task Two_hundred_concurrent_large_puts_are_applied_or_rejected_as_retryable(int connections)
@@ -48,7 +48,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
         AssertSound();
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Thousands_of_concurrent_small_puts_are_applied_or_rejected()
     {
         KV.KVClient keys = new(Connect());
@@ -60,6 +60,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
     }
 
     // Only the base64 of binary data has characters that a JSON writer may escape.
+    [Slow]
     [Theory, InlineData(false), InlineData(true)]
     public async Task Concurrent_large_JSON_puts_stay_within_the_memory_limit(bool isBinary)
     {
@@ -75,7 +76,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
         AssertSound();
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Stalled_watchers_block_neither_writes_nor_other_watchers()
     {
         const int Puts = 12;
@@ -105,7 +106,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
         Array.ForEach(stalled, watch => watch.Dispose());
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Concurrent_large_range_reads_succeed_and_one_that_cannot_fit_in_memory_is_rejected()
     {
         KV.KVClient keys = new(Connect());
@@ -130,7 +131,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
         AssertSound();
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_doctor_gets_the_hash_of_a_store_that_is_larger_than_the_budget()
     {
         KV.KVClient keys = new(Connect());

@@ -36,7 +36,7 @@ public sealed class OverloadTests
         Assert.Equal((true, 0), (throttle.ShouldLog(out suppressed), suppressed));
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task A_deletion_with_an_oversized_response_fails_with_a_non_retryable_code()
     {

@@ -57,7 +57,7 @@ public sealed class ListenerTests
         Assert.Contains("404", await PutAsync(port), StringComparison.Ordinal);
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData("0.0.0.0")]
     [InlineData("[::]")]
@@ -132,7 +132,7 @@ public sealed class ListenerTests
         Assert.Equal(1, await third.SettleAsync());
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task Idle_connections_cannot_exhaust_the_file_descriptors_needed_by_the_log_and_active_clients()
     {

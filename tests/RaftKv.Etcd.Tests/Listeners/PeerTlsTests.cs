@@ -7,7 +7,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>Members talk with TLS or without by the URL of each, so a running cluster can be changed over.</summary>
 public sealed class PeerTlsTests
 {
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task Peer_TLS_can_be_enabled_one_member_at_a_time_without_downtime()
     {

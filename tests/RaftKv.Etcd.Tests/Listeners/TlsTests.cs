@@ -81,7 +81,7 @@ public sealed class TlsTests
         Assert.Equal(speaksNewer, await ConnectAsync(server, files, version: SslProtocols.Tls13) is not null);
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("127.0.0.9", "--peer-client-cert-auth", "is for 127.0.0.9, not for 127.0.0.1")]
     [InlineData("127.0.0.9", "--peer-skip-client-san-verification", "ready to serve")]
     [InlineData("localhost", "--peer-cert-allowed-cn=peer,caller", "ready to serve")]
@@ -98,7 +98,7 @@ public sealed class TlsTests
         await check.ReportsAsync(output);
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("*.peers.test", "*.Peers.test", "ready to serve")]
     [InlineData("*.peers.test", "a.peers.test", "ready to serve")]
     [InlineData("a.peers.test", "*.peers.test,a.peers.test", "ready to serve")]

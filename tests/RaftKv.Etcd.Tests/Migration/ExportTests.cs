@@ -13,7 +13,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>The way back: a real etcd starts on what was exported, and answers as the one did from which it came.</summary>
 public sealed class ExportTests
 {
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData("single-3.5.30", true)]
     [InlineData("single-3.4.23", false)]
     [InlineData("replay-3.5.30", false)]
@@ -35,7 +35,7 @@ public sealed class ExportTests
     }
 
     // Patroni refuses a member whose term is below one that it has seen in the same cluster.
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData(true)]
     [InlineData(false)]
     public async Task The_term_does_not_fall_when_etcd_starts_on_an_export(bool isRunning)

@@ -10,7 +10,7 @@ public sealed class MigrationPageTests
     // A step that fails leaves no server behind.
     private const string Preamble = "set -e\ntrap 'for job in $(jobs -p); do kill -9 $job; done; wait' EXIT\n";
 
-    [Fact, External]
+    [Fact, External, Slow]
     public Task The_migration_page_commands_print_the_documented_output() => FollowAsync("migrating-from-etcd.md", 12, "etcd", "etcdctl", "bash");
 
     /// <summary>Runs the commands of a page, for one server on free ports.</summary>

@@ -11,7 +11,7 @@ public sealed class TakeoverClusterTests
     private static readonly string Cluster = string.Join(',', Members.Select(member => $"{member.Name}=http://127.0.0.1:{member.Port}"));
 
     /// <summary>The second one was killed right after an answer to a put that no member knew to be committed.</summary>
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData("restored-three-3.5.30")]
     [InlineData("killed-three-3.5.30")]
     public async Task All_members_of_a_taken_over_cluster_start_with_every_acknowledged_write(string name)

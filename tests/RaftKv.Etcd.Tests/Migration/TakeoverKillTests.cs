@@ -15,7 +15,7 @@ public sealed class TakeoverKillTests
 {
     private const int Keys = 30_000;
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task A_killed_takeover_restarts_and_produces_the_same_data()
     {
         Programs.Require("etcdctl");

@@ -14,7 +14,7 @@ public sealed class TakeoverLifeTests
 
     public static TheoryData<int> Seeds => [.. Enumerable.Range(Setting("RAFTKV_FROM", 1), 3 * Setting("RAFTKV_ROUNDS", 1))];
 
-    [Theory, External]
+    [Theory, External, Slow]
     [MemberData(nameof(Seeds))]
     public Task A_cluster_is_taken_over_after_any_random_history(int seed) => LiveAsync(seed, async life =>
     {
@@ -27,7 +27,7 @@ public sealed class TakeoverLifeTests
             await life.LeaveOneBehindAsync();
     });
 
-    [Fact, External]
+    [Fact, External, Slow]
     public Task A_follower_that_was_once_sent_a_snapshot_is_taken_over() => LiveAsync(0, async life =>
     {
         await life.JoinAsync(isRefusedFirst: false, promotes: true);

@@ -91,7 +91,7 @@ public sealed class TakeoverSpaceTests : IDisposable
         Assert.NotNull((await seat.SucceedAsync("lease/grant", """{"TTL":60}"""))["ID"]);
     }
 
-    [Fact, Long]
+    [Fact, Long, Slow]
     public async Task A_takeover_that_holds_formats_back_works_together_with_a_member_of_the_last_release()
     {
         string released = Requires.Release();

@@ -32,7 +32,7 @@ public sealed class ConsoleTests
         Assert.Contains("\"members\":", await root.GetStringAsync(status), StringComparison.Ordinal);
     }
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task A_console_cookie_is_invalid_after_roles_change()
     {
         using CertificateFolder files = new();

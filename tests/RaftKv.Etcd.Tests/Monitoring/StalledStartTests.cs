@@ -7,7 +7,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>A server that has not caught up with a leader since its start serves no calls, but its operator can learn why.</summary>
 public sealed class StalledStartTests
 {
-    [Fact, Long]
+    [Fact, Long, Slow]
     public async Task The_doctor_examines_a_server_that_has_had_no_quorum_since_its_start()
     {
         using TemporaryFolder folder = new();

@@ -17,7 +17,7 @@ public sealed class BackupTests : IAsyncDisposable
 
     private string[] Saving => [$"--backup-folder={Backups}", "--backup-interval=100ms"];
 
-    [Fact]
+    [Fact, Slow]
     public Task The_backups_page_commands_print_the_documented_output() => MigrationPageTests.FollowAsync("backups.md", 8, "etcdctl", "bash");
 
     [Fact]
@@ -43,7 +43,7 @@ public sealed class BackupTests : IAsyncDisposable
         Assert.Equal(2, Saved());
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_restore_after_losing_all_disks_recovers_the_revision_before_a_deletion()
     {
         Seat[] seats = Seats("old");

@@ -5,7 +5,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>Three members as processes: any takes any request, one may die, another may come.</summary>
 public sealed partial class ClusterTests
 {
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task A_cluster_serves_on_every_member_changes_its_membership_and_survives_a_member_failure()
     {
         TestServer[] members = await TestServer.StartThreeAsync();
@@ -36,7 +36,7 @@ public sealed partial class ClusterTests
         }
     }
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task Every_member_refuses_to_promote_an_unstarted_learner_or_remove_an_essential_voter()
     {
         Programs.Require("etcdctl");

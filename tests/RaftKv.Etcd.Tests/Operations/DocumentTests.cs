@@ -5,7 +5,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>What people who run etcd write down for each other: its commands and settings, document by document.</summary>
 public sealed class DocumentTests
 {
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData("troubleshooting")]
     [InlineData("runbook")]
     [InlineData("backup")]
@@ -35,7 +35,7 @@ public sealed class DocumentTests
         }
     }
 
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task The_documented_JSON_API_calls_and_tuning_settings_work()
     {
         using CertificateFolder files = new();

@@ -5,7 +5,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>Three members as processes, from their founding to the loss of the majority, as a document for operators has it.</summary>
 public sealed class RecoveryTests
 {
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task The_documented_steps_bootstrap_replace_and_recover_members()
     {
         using CertificateFolder files = new();

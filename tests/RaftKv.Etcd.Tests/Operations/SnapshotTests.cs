@@ -3,7 +3,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>Backups by etcd's own client, and what etcd's tools make of them.</summary>
 public sealed class SnapshotTests
 {
-    [Fact, External]
+    [Fact, External, Slow]
     public async Task The_etcd_tools_can_inspect_and_restore_a_snapshot()
     {
         await using TestServer server = await TestServer.StartAsync();

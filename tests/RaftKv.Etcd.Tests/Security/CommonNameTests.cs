@@ -70,7 +70,7 @@ public sealed class CommonNameTests
         await AssertUsersAsync(server, files);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_list_of_allowed_clients_is_compared_with_the_name_that_identifies_the_user()
     {
         using CertificateFolder files = new();

@@ -20,7 +20,7 @@ public sealed class SignInTests
         Assert.EndsWith("exit 1\n", await Etcdctl.RunAsync(server, $"{As("client")} put a b"), StringComparison.Ordinal);
     }
 
-    [Theory, External]
+    [Theory, External, Slow]
     [InlineData("RS256")]
     [InlineData("PS384")]
     [InlineData("ES256")]

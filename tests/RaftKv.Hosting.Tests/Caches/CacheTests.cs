@@ -31,7 +31,7 @@ public sealed class CacheTests
         await Assert.ThrowsAsync<ArgumentNullException>(() => cache.SetAsync("k", null!));
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task Overwritten_entries_keep_no_history_while_other_keys_keep_theirs()
     {

@@ -7,7 +7,7 @@ namespace RaftKv.Hosting.Tests.Erasure;
 /// <summary>Source: docs/operating/erasure.md, "Members that have left".</summary>
 public sealed class FormerMemberTests
 {
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -35,7 +35,7 @@ public sealed class MarkerTests : IAsyncDisposable
 
     private string Backups => Path.Combine(_folder.Path, "backups");
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task An_erasure_leaves_no_deleted_data_in_any_member_a_later_backup_or_a_new_member()
     {

@@ -36,7 +36,7 @@ public sealed class DocumentGenerationTests
         }
         """;
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("GetDocument.Insider")]
     [InlineData("dotnet-swagger")]
     [InlineData("NSwag.AspNetCore.Launcher")]

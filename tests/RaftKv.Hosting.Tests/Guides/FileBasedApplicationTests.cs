@@ -15,6 +15,7 @@ public sealed partial class FileBasedApplicationTests
         await app.StopAsync();
         """;
 
+    [Slow]
     [Theory(Timeout = 900_000)]
     [InlineData("README.md")]
     [InlineData("docs/using/getting-started.md")]

@@ -13,6 +13,7 @@ public sealed partial class GettingStartedTests
     private const string Examined = "examined";
     private const string FileEnd = "END-OF-FILE";
 
+    [Slow]
     [Fact(Timeout = 900_000)]
     public async Task Every_step_of_the_getting_started_page_prints_the_documented_output()
     {

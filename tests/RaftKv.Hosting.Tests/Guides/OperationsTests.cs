@@ -8,6 +8,7 @@ public sealed partial class OperationsTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
+    [Slow]
     [Fact(Timeout = 900_000)]
     public async Task Every_command_on_the_operations_and_recovery_pages_prints_the_documented_output()
     {

@@ -42,6 +42,7 @@ public sealed class ReadmeBankTests : IDisposable
     [Fact]
     public void The_readme_bank_example_has_at_most_thirty_lines() => Assert.InRange(BankProgram.Text.Count(letter => letter == '\n'), 1, 30);
 
+    [Slow]
     [Fact(Timeout = 900_000)]
     public async Task The_bank_conserves_money_through_leader_kills_a_wiped_member_and_an_upgrade()
     {

@@ -9,7 +9,7 @@ public sealed class JobCalendarTests
 {
     private static readonly DateTimeOffset First = Time("2031-01-02 02:00");
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
@@ -136,7 +136,7 @@ public sealed class JobCalendarTests
         Assert.Equal([First, First.AddHours(4)], fleet.ListCompleted());
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(0, 400)]
     [InlineData(0, -400)]

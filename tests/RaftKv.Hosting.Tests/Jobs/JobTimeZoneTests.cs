@@ -28,7 +28,7 @@ public sealed class JobTimeZoneTests
     }
 
     // After 2037, zone files describe the changes by a rule instead of a list.
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(2027)]
     [InlineData(2040)]

@@ -8,7 +8,7 @@ public sealed class ExitCodeTests
 {
     private static readonly string Application = Path.Combine(AppContext.BaseDirectory, "FailingApp", "RaftKv.FailingApp.dll");
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("job")]
     [InlineData("Apply")]
     [InlineData(null)]

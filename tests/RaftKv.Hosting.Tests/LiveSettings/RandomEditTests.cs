@@ -11,7 +11,7 @@ public sealed class RandomEditTests
 {
     private static readonly string[] Sections = ["Smtp", "Pool", "App/Tenants/a", "App/Tenants/b", "App/Tenants/c"];
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task A_bad_section_costs_no_other_and_a_new_replica_has_a_valid_state_if_a_running_one_has()
     {

@@ -15,7 +15,7 @@ public sealed class RestartTests
 {
     private int _trials;
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(10, "new/Plan=free")]
     [InlineData(10, "t7/Region")]
     [InlineData(500, "new/Plan=free", Traits = ["Category", "Long"])]
@@ -65,7 +65,7 @@ public sealed class RestartTests
         Assert.Equal(("3", "Host=a,Port=587"), (minDuringSearch, replica.Describe("Smtp")));
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task Many_refused_tenants_share_one_budget_and_cost_no_other_section_its_values()
     {

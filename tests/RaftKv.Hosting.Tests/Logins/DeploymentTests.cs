@@ -6,7 +6,7 @@ public sealed class DeploymentTests
 {
     private const int Replicas = 3;
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(Link.OwnPort)]
     [InlineData(Link.HttpPort)]
     [InlineData(Link.Client)]

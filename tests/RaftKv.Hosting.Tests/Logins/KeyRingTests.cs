@@ -14,7 +14,7 @@ namespace RaftKv.Hosting.Tests.Logins;
 [Long]
 public sealed class KeyRingTests
 {
-    [Theory]
+    [Theory, Slow]
     [InlineData(Link.HttpPort)]
     [InlineData(Link.Client)]
     public async Task Requests_to_a_new_replica_wait_for_the_keys_without_a_thread_and_are_all_served(Link link)

@@ -32,7 +32,7 @@ public sealed class QuietLogTests : IDisposable
 
     private SimulatedNode[] Nodes => [.. _cluster.Nodes];
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(0, 3)]
     [InlineData(3, 3)]

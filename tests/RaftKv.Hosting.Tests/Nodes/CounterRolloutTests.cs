@@ -24,7 +24,7 @@ public sealed class CounterRolloutTests : IDisposable
     private readonly ConcurrentQueue<(int Replica, TaskCompletionSource<long> Response)> _calls = [];
     private int _leaderStops;
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_totals_stay_equal_and_jobs_do_not_overlap_through_an_update_a_rollback_and_an_outage()
     {
         string oldBuild = CounterProgram.Build(Path.Combine(_folder.Path, "old"), hasNewCommand: false);

@@ -86,7 +86,7 @@ public sealed class LeaderJobTests : IDisposable
         Assert.Equal((term, 5), (newestTerm, await cluster.Replicas.First().ReadTotalAsync()));
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task Jobs_that_block_in_their_cancellation_delay_the_transfer_by_three_seconds_and_do_not_delay_each_other()
     {

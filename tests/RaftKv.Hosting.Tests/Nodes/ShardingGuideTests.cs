@@ -16,7 +16,7 @@ public sealed partial class ShardingGuideTests
         global using System.Threading.Tasks;
         """;
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task The_guide_creates_moves_and_deletes_groups_and_keeps_their_data()
     {

@@ -121,7 +121,7 @@ public sealed class WorkToolTests
         Assert.Equal("Deleted 3 items.\n", await RunAsync("queues purge hooks shop --yes"));
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Lists_of_jobs_and_partitions_are_marked_as_stale_without_a_quorum(bool usesEtcdApi)

@@ -23,7 +23,7 @@ public sealed class ManualExampleTests
 
     private readonly ConcurrentQueue<string> _printed = new();
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("using/coordination.md", "## Locks")]
     [InlineData("using/coordination.md", "## Fencing")]
     [InlineData("using/coordination.md", "### Read, modify and write under a lock")]
@@ -44,7 +44,7 @@ public sealed class ManualExampleTests
         Assert.Equal(Block(section, "text").Split('\n', StringSplitOptions.RemoveEmptyEntries), _printed);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_dispatcher_misses_no_order_between_two_leaders_or_after_a_compaction()
     {
         Type dispatcher = Compile(ReadFrom("using/hosting.md", "class Dispatcher").Split("```")[0]).GetType("Dispatcher")!;

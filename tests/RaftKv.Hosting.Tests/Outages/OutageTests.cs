@@ -24,7 +24,7 @@ public sealed class OutageTests : IAsyncDisposable
     public static MatrixTheoryData<string, bool> Cases =>
         new(["late peers", "lost quorum", "stopped server", "compaction", "restore", "disposal"], [false, true]);
 
-    [Theory]
+    [Theory, Slow]
     [MemberData(nameof(Cases))]
     public async Task Long_running_work_resumes_or_reports_its_end_and_never_spins(string incident, bool usesClient)
     {

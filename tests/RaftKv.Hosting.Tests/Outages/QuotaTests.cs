@@ -59,7 +59,7 @@ public sealed class QuotaTests
         await application.StopAsync();
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task With_Peers_consumers_that_keep_up_process_many_times_the_quota()
     {

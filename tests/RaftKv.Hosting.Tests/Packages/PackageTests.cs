@@ -25,6 +25,7 @@ public sealed partial class PackageTests
         Assert.All(links, link => Assert.StartsWith("https://", link, StringComparison.Ordinal));
     }
 
+    [Slow]
     [Theory(Timeout = 900_000)]
     [InlineData("https://github.com/owner/raftkv")]
     [InlineData("https://github.com/owner/raftkv.git")]

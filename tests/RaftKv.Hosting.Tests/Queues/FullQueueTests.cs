@@ -17,7 +17,7 @@ namespace RaftKv.Hosting.Tests.Queues;
 public sealed class FullQueueTests
 {
     // The history of the small items' claims exceeds the reserve, so their completions must extend it. A client's completions cannot do that.
-    [Theory]
+    [Theory, Slow]
     [InlineData(false, 1, 800)]
     [InlineData(false, 8, 800)]
     [InlineData(true, 1, 20_000)]

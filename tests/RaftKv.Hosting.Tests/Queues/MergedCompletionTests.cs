@@ -224,7 +224,7 @@ public sealed class MergedCompletionTests
         Assert.Equal([$"settle {Name}", "raftkv.propose"], completions[^2..]);
     });
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(1)]
     [InlineData(4)]

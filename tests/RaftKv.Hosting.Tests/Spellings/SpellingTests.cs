@@ -60,7 +60,7 @@ public sealed class SpellingTests
         [Kind.Choice] = ["perhaps"],
     };
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public void Every_spelling_of_every_setting_from_every_source_is_parsed_or_rejected_with_a_message()
     {

@@ -59,7 +59,7 @@ public sealed class LostDirectoryTests : IAsyncDisposable
         await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync(listening));
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -79,7 +79,7 @@ public sealed class LostDirectoryTests : IAsyncDisposable
         await stores[0].PutAsync("greeting", "again");
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(false, "backups")]
     [InlineData(true, "backups")]

@@ -21,7 +21,7 @@ public sealed class HttpPortTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(HttpProtocols.Http1AndHttp2, false)]
     [InlineData(HttpProtocols.Http1AndHttp2, true)]
     [InlineData(HttpProtocols.Http2, false)]
@@ -75,7 +75,7 @@ public sealed class HttpPortTests
         Assert.NotNull(await cluster[(leader % 3) + 1].GetAsync("service", cancellationToken: Token));
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(HttpProtocols.Http1)]
     [InlineData(HttpProtocols.Http2)]
     public async Task A_draining_replica_refuses_new_requests_and_is_reached_by_a_later_leader(HttpProtocols protocols)

@@ -64,7 +64,7 @@ public sealed class EntryContextTests
             key, _ => new ValueTask<string>(""), new() { Flags = HybridCacheEntryFlags.DisableUnderlyingData });
         """;
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task A_miss_evicts_no_other_replica_but_the_applications_own_set_does()
     {

@@ -56,6 +56,7 @@ public sealed class EmulatorTests(Emulators emulators) : IClassFixture<Emulators
         }
     }
 
+    [Slow]
     [Theory, MemberData(nameof(Services))]
     public async Task An_idle_cluster_rarely_lists_the_bucket_but_still_detects_a_truncated_file(Service service)
     {
@@ -93,6 +94,7 @@ public sealed class EmulatorTests(Emulators emulators) : IClassFixture<Emulators
         await Until.True(async () => await NewestFullAsync() != full, "a new full backup replaces the truncated one");
     }
 
+    [Slow]
     [Theory, MemberData(nameof(Services))]
     public async Task Three_replicas_without_volumes_restore_their_data_after_all_are_killed(Service service)
     {
@@ -116,6 +118,7 @@ public sealed class EmulatorTests(Emulators emulators) : IClassFixture<Emulators
         Assert.All([.. first, .. second], static replica => AssertNoSecret(replica.Log));
     }
 
+    [Slow]
     [Theory, MemberData(nameof(Services))]
     public async Task The_program_saves_to_and_restores_from_URLs(Service service)
     {
@@ -140,6 +143,7 @@ public sealed class EmulatorTests(Emulators emulators) : IClassFixture<Emulators
         }
     }
 
+    [Slow]
     [Theory, MemberData(nameof(Services))]
     public async Task A_missing_bucket_denied_access_and_an_empty_folder_each_get_one_clear_error(Service service)
     {

@@ -47,7 +47,7 @@ public sealed class InterruptedMoveTests : IDisposable
         Assert.Contains("old copy", refusal.Message, StringComparison.Ordinal);
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData("log", "data/wal", "log", "data", null)]
     [InlineData("log", "other", "log", "data", "other")]

@@ -37,7 +37,7 @@ public sealed class LogMoveTests
         Assert.True(explorer.Moments > 15);
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(3)]
     [InlineData(100, Traits = ["Category", "Long"])]
     public void Interrupted_restores_and_moves_lose_no_write_in_the_simulator(int seeds) =>

@@ -18,7 +18,7 @@ public sealed class ConcurrentPlacementTests
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(1ul)]
     [InlineData(2ul, Traits = ["Category", "Long"])]
     [InlineData(3ul, Traits = ["Category", "Long"])]

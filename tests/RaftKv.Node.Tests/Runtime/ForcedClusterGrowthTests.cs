@@ -9,7 +9,7 @@ namespace RaftKv.Node.Tests.Runtime;
 /// <summary>Source: <see cref="ClusterRecovery"/>: members with empty directories join a recovered cluster, whatever its size.</summary>
 public sealed class ForcedClusterGrowthTests : ICommandResults
 {
-    [Theory, Long]
+    [Theory, Long, Slow]
     [InlineData(JoinMethod.Peers, false)]
     [InlineData(JoinMethod.Peers, true)]
     [InlineData(JoinMethod.Added, false)]

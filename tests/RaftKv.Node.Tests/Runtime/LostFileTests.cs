@@ -33,7 +33,7 @@ public sealed class LostFileTests
     public Task The_loss_of_any_two_files_leaves_all_data_or_is_refused(bool isStore, bool hasCheckpoint) =>
         LoseFilesAsync(isStore, hasCheckpoint, pairs: true);
 
-    [Theory, Long]
+    [Theory, Long, Slow]
     [InlineData(false, false)]
     [InlineData(false, true)]
     [InlineData(true, false)]

@@ -13,7 +13,7 @@ public sealed class MemoryTests
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task Flooded_groups_with_stuck_state_machines_stay_within_budget_and_block_no_other_group()
     {

@@ -173,7 +173,7 @@ public sealed class RealClusterTests
     }
 
     [Fact]
-    [Long]
+    [Long, Slow]
     public async Task A_stopping_leader_transfers_leadership()
     {
         await using TestCluster cluster = new(3) { TickInterval = TestCluster.PatientTick };

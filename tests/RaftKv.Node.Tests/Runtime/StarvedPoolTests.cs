@@ -20,7 +20,7 @@ public sealed class StarvedPoolTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    [Long]
+    [Long, Slow]
     public async Task A_starved_thread_pool_stops_neither_the_leader_nor_writes_and_reads(bool secure)
     {
         using TestAuthority authority = new();

@@ -43,7 +43,7 @@ public sealed class UpgradeTests
     }
 
     [Fact]
-    [Long]
+    [Long, Slow]
     public async Task A_format_can_be_activated_manually_through_any_member()
     {
         await using TestCluster cluster = new(2)

@@ -9,7 +9,7 @@ namespace RaftKv.Node.Tests.Start;
 /// </remarks>
 public sealed class StartRecordTests
 {
-    [Fact, Long]
+    [Fact, Long, Slow]
     public async Task Every_start_has_the_recorded_outcome_and_order_of_writes()
     {
         string? pairsFile = Environment.GetEnvironmentVariable("RAFTKV_STARTS");

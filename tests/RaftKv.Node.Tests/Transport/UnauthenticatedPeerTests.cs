@@ -47,7 +47,7 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
     }
 
     [Fact]
-    [Long]
+    [Long, Slow]
     public async Task Ten_thousand_idle_connections_use_few_slots_and_do_not_lock_out_a_member()
     {
         const int Flood = 10_000;

@@ -9,7 +9,7 @@ namespace RaftKv.Node.Tests.World;
 /// <summary>Source: docs/internals/members.md, one cluster, one identity. The simulator fails a run that bootstraps a second cluster.</summary>
 public sealed class SecondBootstrapTests
 {
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(3, 2)]
     [InlineData(5, 3)]

@@ -22,7 +22,7 @@ public sealed class LocalStoreModelTests
         }
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public void Every_crash_state_has_all_acknowledged_commits_and_no_partial_commit()
     {

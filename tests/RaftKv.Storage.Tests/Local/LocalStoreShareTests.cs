@@ -9,7 +9,7 @@ public sealed class LocalStoreShareTests
 {
     private const string DirectoryVariable = "RAFTKV_LOCAL_STORE_TO_BACK_UP";
 
-    [Fact]
+    [Fact, Slow]
     public void Only_a_backup_tolerates_a_failed_flush_and_only_if_directories_cannot_be_flushed()
     {
         if (Environment.GetEnvironmentVariable(DirectoryVariable) is { } directory)

@@ -13,7 +13,7 @@ public sealed class ManyReadersTests
     private const int KeysPerRead = 20;
     private const int CacheBytes = 1 << 20;
 
-    [Long]
+    [Long, Slow]
     [Theory, InlineData(96, false), InlineData(300, false), InlineData(300, true)]
     public void Reads_and_a_writer_wait_for_a_small_cache_instead_of_failing(int threadCount, bool usesCursors)
     {

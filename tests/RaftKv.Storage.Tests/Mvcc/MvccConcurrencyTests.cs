@@ -16,7 +16,7 @@ public class MvccConcurrencyTests
 
     private static readonly RangeQuery AllCounters = new() { Key = new byte[] { 1 }, RangeEnd = new byte[] { 2 } };
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public void A_view_shows_only_whole_batches_during_writes_evictions_and_checkpoints(bool writesAhead)

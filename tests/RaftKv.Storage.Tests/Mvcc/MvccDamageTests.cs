@@ -13,7 +13,7 @@ public class MvccDamageTests
 
     private static readonly MvccOptions Options = new() { PageSizeBytes = PageBytes, CacheBytes = 1 << 20 };
 
-    [Fact]
+    [Fact, Slow]
     public void A_bit_flip_in_any_page_is_reported_with_its_location_and_never_served()
     {
         (SimulatedDisk disk, VersionModel model) = Filled(7);
@@ -50,7 +50,7 @@ public class MvccDamageTests
         Assert.True(found > 5, $"only {found} pages were used again");
     }
 
-    [Fact]
+    [Fact, Slow]
     public void A_page_that_was_written_to_the_wrong_place_is_reported()
     {
         (SimulatedDisk disk, VersionModel model) = Filled(11);

@@ -8,7 +8,7 @@ public sealed class ScenarioShrinkerTests
 {
     private static readonly Simulation Store = new(() => new KeyValueWorkload());
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public void Shrinking_keeps_only_the_steps_that_cause_the_failure()
     {

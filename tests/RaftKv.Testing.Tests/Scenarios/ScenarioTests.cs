@@ -27,7 +27,7 @@ public sealed class ScenarioTests
             .Select(static name => LongAttribute.Row(name, LongScenarios.Contains(name))),
     ];
 
-    [Theory]
+    [Theory, Slow]
     [MemberData(nameof(Found))]
     public void A_recorded_regression_scenario_passes(string name)
     {

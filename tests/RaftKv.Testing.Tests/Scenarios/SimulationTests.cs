@@ -77,7 +77,7 @@ public sealed class SimulationTests
         Assert.Equal(first.TraceHash, Store.Run(Scenario.Parse(all.ToString())).TraceHash);
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public void The_same_seed_gives_the_same_run()
     {

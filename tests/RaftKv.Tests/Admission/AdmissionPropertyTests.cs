@@ -13,7 +13,7 @@ public sealed class AdmissionPropertyTests
 
     public static TheoryData<string> Writers => ["store", "object", "node", "client"];
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [MemberData(nameof(Writers))]
     [InlineData("members")]
@@ -35,7 +35,7 @@ public sealed class AdmissionPropertyTests
         new GeneratedLoad(writer, [writer], ValueBytes: 3000, PerSecond: 130, BurstCount: 0, change, LowSeconds: 0.008, HighSeconds: 0.75, seed));
 
     // A waiter does not outlast two such round trips, so the window must return before its probe has completed.
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData("client", "ramp", 0.95), InlineData("client", "ramp", 1.15)]
     [InlineData(GeneratedLoad.DistantMembers, "ramp", 0.65), InlineData(GeneratedLoad.DistantMembers, "ramp", 1.15)]
@@ -45,7 +45,7 @@ public sealed class AdmissionPropertyTests
             new GeneratedLoad(writer, [writer], ValueBytes: 1000, PerSecond: 150, BurstCount: 0, change, LowSeconds: 0.008, highSeconds, Seed: 2));
 
     // These seeds are rare among the generated loads: a call takes 1.5 to 2.3 s without admission. They were found with two round trips a write.
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(GeneratedLoad.DistantMembers, 7182), InlineData(GeneratedLoad.DistantMembers, 8068), InlineData(GeneratedLoad.DistantMembers, 8116)]
     [InlineData("client", 8337), InlineData("store", 7119), InlineData("object", 8156), InlineData("object", 8290)]
@@ -66,7 +66,7 @@ public sealed class AdmissionPropertyTests
         new GeneratedLoad("client", ["client"], valueBytes, PerSecond: 60, burstCount, "rise", LowSeconds: 0.01, HighSeconds: 0.235, Seed: 2));
 
     // Each flush takes as long as its whole batch, so the first write of a batch is slow although nothing was ahead of it.
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData("store")]
     [InlineData("node")]
@@ -96,7 +96,7 @@ public sealed class AdmissionPropertyTests
     });
 
     // While the other members' queues drain, even two writes are slow, as if the latency had risen.
-    [Long]
+    [Long, Slow]
     [Fact]
     public void Locks_and_the_leader_outlast_links_that_narrow_far_below_a_steady_load() => Rounds.Run(6, random =>
     {
@@ -135,7 +135,7 @@ public sealed class AdmissionPropertyTests
         void Put(int number) => world.Track(world.AllStores[number % 3].PutAsync($"{number}", value));
     }
 
-    [Long]
+    [Long, Slow]
     [Theory, InlineData(260_000, 6700, 3, true), InlineData(400_000, 8000, 2.5, true)]
     [InlineData(370_000, 6000, 2, false), InlineData(320_000, 6000, 4, false)]
     public void Three_floods_on_narrow_links_leave_no_outcome_unknown(int bytesPerSecond, int valueBytes, double excess, bool hasUrgentConnections)
@@ -148,7 +148,7 @@ public sealed class AdmissionPropertyTests
     }
 
     // A follower's first writes do not wait for its acknowledgements, so they hide the queue on its uplink, and its window grows further.
-    [Long]
+    [Long, Slow]
     [Theory, InlineData(370_000, 6000, 2), InlineData(320_000, 6000, 4)]
     public void Three_floods_without_urgent_connections_leave_few_outcomes_unknown(int bytesPerSecond, int valueBytes, double excess)
     {
@@ -257,7 +257,7 @@ public sealed class AdmissionPropertyTests
         Assert.DoesNotContain(world.Calls, static call => call.Failure is { Outcome: WriteOutcome.Unknown });
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [MemberData(nameof(Writers))]
     public void Writes_to_the_same_keys_take_effect_in_the_order_of_their_calls(string writer) => Rounds.Run(5, random =>

@@ -8,7 +8,7 @@ public sealed class SlowLeaderTests
     [Fact]
     public void A_leader_with_a_narrow_uplink_hands_over() => Assert.Null(SlowLeaderStory.Run(SlowLeaderPlot.UplinkOf20Kilobytes, seed: 1));
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(nameof(SlowLeaderPlot.UplinkOf20Kilobytes))]
     [InlineData(nameof(SlowLeaderPlot.UplinkOf1MegabitWithLargeValues))]
@@ -25,7 +25,7 @@ public sealed class SlowLeaderTests
     [InlineData(nameof(SlowLeaderPlot.NarrowMemberIsElected))]
     public void A_quorum_with_good_links_and_disks_serves_within_a_bound(string plot) => AssertHolds(plot);
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(nameof(SlowLeaderPlot.AllUplinksOf1Megabit))]
     [InlineData(nameof(SlowLeaderPlot.OverloadOnEqualLinks))]
@@ -36,7 +36,7 @@ public sealed class SlowLeaderTests
     [InlineData(nameof(SlowLeaderPlot.FollowerWithHangingDisk))]
     public void The_leader_and_the_locks_stay_if_no_quorum_does_better(string plot) => AssertHolds(plot);
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(nameof(SlowLeaderPlot.UploadFollowsLeader))]
     [InlineData(nameof(SlowLeaderPlot.LateUploadFollowsLeader))]

@@ -35,7 +35,7 @@ public sealed class SlowMomentTests
     }
 
     // The leader's writes take half as long as the followers', so it keeps its load while they shrink their windows.
-    [Long]
+    [Long, Slow]
     [Theory, InlineData(0.2, 3), InlineData(0.25, 8), InlineData(0.28, 1)]
     [InlineData(0.45, 5), InlineData(0.4, 6), InlineData(0.5, 7), InlineData(0.55, 3)]
     public void The_loads_of_followers_outlast_gradually_slower_links(double delaySeconds, double rampSeconds)
@@ -51,7 +51,7 @@ public sealed class SlowMomentTests
     }
 
     // The overload has left them no steady rate to restore.
-    [Long]
+    [Long, Slow]
     [Theory, InlineData(0.25), InlineData(0.3), InlineData(0.4), InlineData(0.5)]
     public void Followers_with_a_lasting_backlog_recover_beside_a_busy_leader(double delaySeconds)
     {

@@ -18,6 +18,7 @@ public sealed class SweepOrderTests
     private static readonly KeyRange Overdue = KeyRange.Prefix("cache/");
     private static readonly LockOptions Briefly = new() { WaitTimeout = TimeSpan.FromMilliseconds(1) };
 
+    [Slow]
     [Theory, InlineData("fenced", 300), InlineData("plain", 300), InlineData("alive", 300), InlineData("separate", 1500)]
     public void Conditional_writes_that_read_no_overdue_key_share_their_wait(string condition, int count)
     {
@@ -36,7 +37,7 @@ public sealed class SweepOrderTests
     }
 
     // Together they have more leases than a member may ask its leader about.
-    [Fact]
+    [Fact, Slow]
     public void Many_writes_that_each_read_many_leases_are_not_refused()
     {
         Sweep sweep = new(seed: 1);
@@ -49,6 +50,7 @@ public sealed class SweepOrderTests
         Assert.All(sweep.RunAll(400, _ => sweep.Store.TransactAsync(write)), static result => Assert.True(result.Succeeded));
     }
 
+    [Slow]
     [Theory, InlineData("lock"), InlineData("barrier"), InlineData("claim"), InlineData("presence")]
     public void A_revocation_by_the_library_does_not_make_unrelated_puts_wait_for_a_held_write(string owner)
     {
@@ -89,6 +91,7 @@ public sealed class SweepOrderTests
     }
 
     // A decorator may rename keys, so the library does not know them.
+    [Slow]
     [Theory, InlineData("job/", false), InlineData("other/", true)]
     public void A_failed_wait_for_a_lock_keeps_its_key_until_an_earlier_write_that_may_read_it_has_run(string readPrefix, bool isDecorated)
     {
@@ -140,7 +143,7 @@ public sealed class SweepOrderTests
     }
 
     // Each group of keys has its own writes. Only the first groups contain a write that waits for the sweep.
-    [Fact]
+    [Fact, Slow]
     public void Writes_to_the_same_keys_keep_their_order_and_unrelated_writes_are_not_delayed() => Rounds.Run(5, random =>
     {
         const int GroupCount = 6;

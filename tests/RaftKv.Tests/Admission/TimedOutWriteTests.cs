@@ -11,7 +11,7 @@ public sealed class TimedOutWriteTests
     private const int Megabit = 125_000;
 
     // The leader's uplink carries each value twice.
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData("followers", 16_000, 70), InlineData("all", 4000, 70), InlineData("all", 64_000, 120), InlineData("leader", 16_000, 70)]
     [InlineData("nodes", 16_000, 70)]

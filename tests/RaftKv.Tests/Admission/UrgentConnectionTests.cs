@@ -8,7 +8,7 @@ public sealed class UrgentConnectionTests
     [Fact]
     public void A_large_entry_on_narrow_links_causes_no_election() => Assert.Null(NarrowLinkStory.Run(seed: 2));
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public void Urgent_connections_keep_locks_and_the_leader_but_hide_no_lag_and_no_dead_connection()
     {

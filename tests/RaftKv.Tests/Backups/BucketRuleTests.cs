@@ -3,7 +3,7 @@ namespace RaftKv.Tests.Backups;
 /// <summary>Backups in a target that locks or archives files.</summary>
 public sealed class BucketRuleTests
 {
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task A_locked_file_is_reported_once_as_a_pruning_failure_while_older_files_are_deleted()
     {

@@ -30,7 +30,7 @@ public sealed class NewerTruthTests
         Assert.Equal("value", await replicas.GetAsync("restored", "key"));
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -152,7 +152,7 @@ public sealed class NewerTruthTests
         static bool IsObjectionOfThird(string line) => line.Contains("Member 3 has no data", StringComparison.Ordinal);
     }
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData("time", false)]
     [InlineData("revision", false)]

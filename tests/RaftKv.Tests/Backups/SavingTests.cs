@@ -85,7 +85,7 @@ public sealed class SavingTests
     }
 
     [Theory]
-    [Long]
+    [Long, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_leader_that_stops_after_its_followers_warns_only_if_its_last_backup_fails(bool targetFails)

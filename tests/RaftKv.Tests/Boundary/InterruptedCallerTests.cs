@@ -38,7 +38,7 @@ public sealed class InterruptedCallerTests
         await store.PutAsync("last", "");
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task Under_constant_interrupts_exactly_the_successful_writes_are_applied_and_the_store_closes()
     {

@@ -24,7 +24,7 @@ public sealed partial class ManyWaitersTests
     [Fact]
     public void Counter_additions_that_take_turns_fail_without_a_deep_stack() => FailWaiters("counter", count: 500, isDecorated: true);
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [MemberData(nameof(Kinds))]
     public void Ten_thousand_waiters_fail_without_a_deep_stack(string kind) => FailWaiters(kind, count: 10_000, isDecorated: false);

@@ -7,14 +7,14 @@ namespace RaftKv.Tests.Coordination;
 /// <summary>Source: docs/using/partitions.md, "What partitions cost".</summary>
 public sealed class BulkReleaseTests
 {
-    [Theory]
+    [Theory, Slow]
     [InlineData(1, 256)]
     [InlineData(2, 256)]
     [InlineData(2, Partitions.CountMax, Traits = ["Category", "Long"])]
     public void Partitions_that_move_cost_no_renewal_and_no_hold_and_hide_no_loss(ulong seed, int count) =>
         Assert.Null(BulkReleaseStory.Run(seed, count));
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public void No_timing_of_a_bulk_release_costs_a_renewal_or_a_hold() => Assert.Empty(
         Enumerable.Range(0, Seeds.Rounds(3 * BulkReleaseStory.PlotCount)).Select(static i => BulkReleaseStory.Run(Seeds.First + (ulong)i))

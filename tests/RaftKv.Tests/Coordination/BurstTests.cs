@@ -7,7 +7,7 @@ public sealed class BurstTests
 {
     private const int Callers = 200;
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task Five_thousand_callers_get_a_lock_in_order_and_an_unrelated_lock_is_kept()
     {

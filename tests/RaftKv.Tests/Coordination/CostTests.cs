@@ -43,7 +43,7 @@ public sealed class CostTests
         }
     }
 
-    [Fact, Long]
+    [Fact, Long, Slow]
     public void A_queue_item_costs_the_same_with_1000_processes()
     {
         (double keys, double requests) = Measure("queue", 1000, hasManyProcesses: true);

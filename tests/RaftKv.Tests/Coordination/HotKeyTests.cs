@@ -16,7 +16,7 @@ public sealed class HotKeyTests
 
     public static MatrixTheoryData<string, long, int> Loads => new(["update", "counter"], [0, SlowFlushMicros], [3, 63]);
 
-    [Long]
+    [Long, Slow]
     [Theory, MemberData(nameof(Loads)), InlineData("transaction", 0, 3), InlineData("transaction", SlowFlushMicros, 3)]
     public void Each_of_three_busy_replicas_gets_its_share_of_the_writes(string kind, long flushMicros, int callers) =>
         RunOnThree(flushMicros, async member =>
@@ -47,7 +47,7 @@ public sealed class HotKeyTests
             Assert.InRange(perSecond, 4 * callers, double.MaxValue);
         });
 
-    [Long]
+    [Long, Slow]
     [Theory, InlineData("update", "update"), InlineData("counter", "counter"), InlineData("update", "transaction")]
     [InlineData("transaction", "update"), InlineData("transaction", "transaction")]
     public void An_occasional_write_on_a_follower_does_not_starve_behind_a_busy_leader(string busyKind, string kind) =>

@@ -11,7 +11,7 @@ public sealed class LockRoundsTests
 
     private static readonly TimeSpan RoundTimeout = TimeSpan.FromMinutes(10);
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_lock_stays_exclusive_across_processes_while_holders_are_killed_and_frozen()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Signals are sent with kill.");

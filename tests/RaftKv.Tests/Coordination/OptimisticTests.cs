@@ -5,7 +5,7 @@ namespace RaftKv.Tests.Coordination;
 /// <summary>Optimistic transactions that fail, and those of several members at once.</summary>
 public sealed class OptimisticTests
 {
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(1, 2)]
     [InlineData(3, 2)]

@@ -12,7 +12,7 @@ public sealed class QueueCostTests
 
     private static readonly WaitOptions NoWait = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = TimeSpan.FromHours(1) };
 
-    [Fact]
+    [Fact, Slow]
     public void Queue_cost_per_item_is_similar_with_200_and_2000_items_in_flight() => SimulatedMember.Run(async member =>
     {
         (Cost few, Cost many) = (await MeasureAsync(member, inWork: 200), await MeasureAsync(member, inWork: 2000));

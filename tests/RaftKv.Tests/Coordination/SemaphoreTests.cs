@@ -113,7 +113,7 @@ public sealed class SemaphoreTests
     });
 
     // Callers of three processes arrive, release and give up, and the application writes and deletes keys under the name.
-    [Theory, Long]
+    [Theory, Long, Slow]
     [InlineData(1, false), InlineData(2, false), InlineData(3, true), InlineData(4, true), InlineData(5, true)]
     public void The_oldest_callers_always_fill_a_large_semaphore_exactly(int seed, bool hasOtherKeys) => SimulatedMember.Run(async member =>
     {

@@ -8,7 +8,7 @@ public sealed class BrokenHoldTests
     [Fact]
     public void Holders_on_a_member_whose_disk_hangs_keep_their_holds_until_their_keys_are_deleted() => Assert.Null(BrokenHoldStory.Run(seed: 0));
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public void No_holder_on_a_lagging_member_outlives_the_deletion_of_its_key_by_more_than_its_time_to_live()
     {

@@ -136,7 +136,7 @@ public sealed class TimeToLiveTests
         Assert.Equal(isWritten, await store.GetAsync("k") is not null);
     }
 
-    [Theory, Long]
+    [Theory, Long, Slow]
     [InlineData(3600, 3600, 100)]
     [InlineData(1, 86_400, 6000)]
     public async Task A_hundred_thousand_keys_need_few_leases(int secondsMin, int secondsMax, int leasesMax)
@@ -156,7 +156,7 @@ public sealed class TimeToLiveTests
         await Until.True(async () => await store.CountAsync(KeyRange.All) == 0, "all keys expire");
     }
 
-    [Fact, Long]
+    [Fact, Long, Slow]
     public async Task A_hundred_thousand_puts_of_one_key_need_one_lease()
     {
         await using KeyValueStore store = await OpenAsync();

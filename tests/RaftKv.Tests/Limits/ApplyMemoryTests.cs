@@ -22,7 +22,7 @@ public sealed class ApplyMemoryTests : IDisposable
 
     public ApplyMemoryTests() => _machine = new KeyValueStateMachine(OsDirectory.Open(_folder.Path), new MvccOptions { CacheBytes = 16 * Megabyte });
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData("revoke")]
     [InlineData("delete")]

@@ -51,7 +51,7 @@ public sealed partial class ObjectLimitTests
         Assert.True(await bank.QueryAsync(state => state == before));
     });
 
-    [Long]
+    [Long, Slow]
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

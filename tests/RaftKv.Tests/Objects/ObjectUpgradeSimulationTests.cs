@@ -7,14 +7,14 @@ namespace RaftKv.Tests.Objects;
 /// <summary>Builds that differ share an object: <see cref="UpgradeWorkload"/> and <see cref="OutcomeStory"/>.</summary>
 public sealed class ObjectUpgradeSimulationTests
 {
-    [Long]
+    [Long, Slow]
     [Fact]
     public void Upgrades_keep_acknowledged_commands_discard_failed_ones_and_migrate_once() => RunUpgrades(Enumerable.Range(1, 20));
 
     [Fact(Explicit = true), Long]
     public void Upgrade_invariants_hold_for_many_seeds() => RunUpgrades(ManySeeds());
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public void Every_result_agrees_with_the_final_state_and_healthy_replicas_keep_serving() => RunOutcomes(Enumerable.Range(1, 20));
 

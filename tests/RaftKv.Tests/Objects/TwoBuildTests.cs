@@ -13,7 +13,7 @@ public sealed class TwoBuildTests : IDisposable
     private readonly string[] _addresses = [.. FreePorts.Pick(3).Select(address => address.ToString())];
     private readonly List<Process> _processes = [];
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task No_acknowledged_command_is_lost_when_the_only_replica_with_a_fixed_library_is_killed()
     {

@@ -111,7 +111,7 @@ public sealed class BootstrapTests
         Assert.Equal("value", await replicas.GetAsync("x", "key"));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Empty_replicas_wait_for_a_survivor_and_join_it_after_ForceNewCluster()
     {
         await using Replicas replicas = new();

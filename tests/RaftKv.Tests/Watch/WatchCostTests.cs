@@ -46,7 +46,7 @@ public sealed class WatchCostTests
         Assert.InRange(many, 1, Math.Min(2 * few, 30));
     }
 
-    [Long]
+    [Long, Slow]
     [Fact]
     public async Task Every_watch_gets_exactly_its_changes_from_the_cache_or_the_history()
     {
