@@ -15,6 +15,7 @@ internal static class SourceCopy
     private static readonly string[] SingleFiles =
     [
         "Directory.Build.props", "src/Directory.Build.props", "tests/Directory.Build.props", "tests/LongAttribute.cs", "tests/Seeds.cs",
+        "tests/SlowAttribute.cs",
         "tests/Support/Directory.Build.props", "samples/Cluster/Processes/FreePorts.cs", "tests/RaftKv.Tests/Support/Rounds.cs",
         "tests/RaftKv.Node.Tests/Runtime/AdmissionQueueTests.cs", "tests/RaftKv.Node.Tests/Support/BottleneckModel.cs",
         "tests/RaftKv.Tests/Coordination/BulkReleaseStory.cs", "tests/Support/Stores/PassThrough.cs",

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text.RegularExpressions;
 
 namespace RaftKv.Coordination;
 
@@ -7,7 +6,7 @@ namespace RaftKv.Coordination;
 /// The last part of an item's keys: a store revision in 19 digits, 16 hexadecimal digits that make it unique, and the time at which the item was
 /// first due. Earlier releases wrote no time. The ID of an item in a group ends with the escaped group, so releases without groups ignore it.
 /// </summary>
-internal static partial class QueueItemIdCodec
+internal static class QueueItemIdCodec
 {
     private const int RevisionLength = 19;
     private const int LengthWithoutDueTime = RevisionLength + 1 + 16;
@@ -19,7 +18,22 @@ internal static partial class QueueItemIdCodec
     public const long DueTimeMillisMax = 99_999_999_999_999;
 
     /// <summary>Whether a queue wrote this ID. Keys with any other ending belong to the application.</summary>
-    public static bool IsValid(string id) => Pattern().IsMatch(id);
+    /// <remarks>A regular expression would allocate for each ID of a handler's first scan, before the runtime has optimized it.</remarks>
+    public static bool IsValid(string id)
+    {
+        bool isValid = id.Length is LengthWithoutDueTime or LengthWithoutGroup or > LengthWithoutGroup + 1;
+        for (int i = 0; isValid && i < id.Length; i++)
+        {
+            isValid = i switch
+            {
+                RevisionLength or LengthWithoutDueTime or LengthWithoutGroup => id[i] == '-',
+                > RevisionLength and < LengthWithoutDueTime => char.IsAsciiHexDigitLower(id[i]),
+                > LengthWithoutGroup => char.IsAsciiLetterOrDigit(id[i]) || id[i] is '_' or '~' or '%' or '-',
+                _ => char.IsAsciiDigit(id[i]),
+            };
+        }
+        return isValid;
+    }
 
     public static string Create(UInt128 position, DateTimeOffset? dueAt) =>
         string.Create(CultureInfo.InvariantCulture, $"{(ulong)(position >> 64):d19}-{(ulong)position:x16}")
@@ -70,7 +84,4 @@ internal static partial class QueueItemIdCodec
 
     /// <summary>Returns an ID in the same group that no item has, and that sorts right after the given one.</summary>
     public static string NeighborOf(string id) => WithGroup(Create(SortPositionOf(id), DueTimeOf(id)!.Value.AddMilliseconds(1)), EscapedGroupOf(id));
-
-    [GeneratedRegex(@"\A[0-9]{19}-[0-9a-f]{16}(-[0-9]{14}(-[0-9A-Za-z_~%-]+)?)?\z")]
-    private static partial Regex Pattern();
 }
