@@ -31,7 +31,7 @@ public sealed class MutantTests
         ("Feed", "feeds", false),
         ("Semaphore", "semaphores", false), ("Quota", "quota", false), ("Update", "updates", false), ("Election", "elections", false),
         ("Pattern", "patterns", false), ("Decorator", "decorators", false), ("Flood", "floods", false), ("Drain", "drains", false),
-        ("Partition", "partitions", false), ("Prefix", "prefixes", false), ("Copy", "copies", false),
+        ("Partition", "partitions", false), ("Prefix", "prefixes", false), ("View", "copies", false),
     ];
 
     /// <summary>The mutants that RAFTKV_MUTANTS names, or all.</summary>
