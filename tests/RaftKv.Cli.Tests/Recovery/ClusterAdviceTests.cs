@@ -60,7 +60,8 @@ public sealed class ClusterAdviceTests : IAsyncDisposable
     {
         await GrowAsync(2);
         await _stores[2].PutAsync("key", "correct");
-        await StopAsync(2);
+        // A leader that stayed could remember a comparison on which both agreed. Member 2 would repeat it, and then rebuild its state.
+        await StopAsync(1, 2);
         using (IStorageDirectory folder = OsDirectory.Open(Path.Combine(DirectoryOf(2), "store")))
         using (MvccStore store = MvccStore.Open(folder, new MvccOptions()))
         {
@@ -71,6 +72,7 @@ public sealed class ClusterAdviceTests : IAsyncDisposable
             }
             store.Checkpoint();
         }
+        await StartAsync(1);
         await (await StartAsync(2, joins: true)).DeleteAsync("absent");
         await Until.True(() => _stores.Values.All(static store => store.Alarms.Current.Count > 0), "the alarm is raised");
         await File.WriteAllTextAsync(Path.Combine(_folder.Path, "secret"), Secret);
