@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 using RaftKv.Storage;
 
@@ -75,6 +76,7 @@ internal sealed class LeaderLossMonitor(CallTimeout timeout, Func<KeyRange, Rang
     private async Task ProbeWhileRequiredAsync()
     {
         AmbientContext.Clear();
+        TraceSuppressor.Suppress();
         TimeProvider clock = timeout.TimeProvider;
         for (long confirmedAt = clock.GetTimestamp(); ;)
         {
