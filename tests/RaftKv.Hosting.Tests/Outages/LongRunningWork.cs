@@ -49,7 +49,8 @@ internal sealed class LongRunningWork : IAsyncDisposable
             {
                 return await call();
             }
-            catch (RaftKvException failure) when (attempt < 200 && failure is { Error: RaftKvError.NoLeader or RaftKvError.Timeout }
+            catch (RaftKvException failure) when (attempt < 200
+                && failure is { Error: RaftKvError.NoLeader or RaftKvError.Timeout or RaftKvError.Busy }
                 or { Error: RaftKvError.Stopped or RaftKvError.Unspecified, InnerException: Grpc.Core.RpcException })
             {
                 continue;

@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using System.Net;
 using RaftKv.Node.Tests.Support;
@@ -16,6 +18,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
     private const int Writers = 3;
 
     private readonly List<FaultProxy> _proxies = [];
+    private readonly ConcurrentBag<int> _refused = [];
     private readonly TestCluster _cluster;
     private long _counted;
 
@@ -110,6 +113,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
         int[] applied = [.. first.Select(command => BitConverter.ToInt32(command)).Where(number => number >= 0)];
         Assert.Equal(applied.Length, applied.Distinct().Count());
         Assert.Empty(acknowledged.Except(applied));
+        Assert.Empty(_refused.Intersect(applied));
         Assert.NotEmpty(acknowledged);
         Assert.All(_cluster.Nodes, node => Assert.Null(node.Status.StopReason));
     }
@@ -117,19 +121,23 @@ public sealed class FaultProxyTests : IAsyncDisposable
     // A connection that lost bytes of a handshake or frame is closed only after several seconds, which exceeds the request timeout.
     private static async Task UntilServedAsync(Func<Task> request)
     {
-        for (int attempt = 1; ; attempt++)
+        for (Stopwatch clock = Stopwatch.StartNew(); ;)
         {
             try
             {
                 await request();
                 return;
             }
-            catch (RaftKvException e) when (attempt < 30)
+            catch (RaftKvException e) when (clock.Elapsed < Until.WaitLimit)
             {
-                Assert.Contains(e.Error, new[] { RaftKvError.Timeout, RaftKvError.NoLeader });
+                AssertCausedByLink(e);
             }
         }
     }
+
+    // Writes that time out on a stalled connection stay in the admission window, so a later write is refused without being sent.
+    private static void AssertCausedByLink(RaftKvException e) => Assert.True(
+        e is { Error: RaftKvError.Timeout or RaftKvError.NoLeader } or { Error: RaftKvError.Busy, Outcome: WriteOutcome.NotApplied }, e.ToString());
 
     private async Task<List<int>> WriteAsync(int writer, CancellationToken enough)
     {
@@ -143,7 +151,9 @@ public sealed class FaultProxyTests : IAsyncDisposable
             }
             catch (RaftKvException e)
             {
-                Assert.Contains(e.Error, new[] { RaftKvError.Timeout, RaftKvError.NoLeader });
+                AssertCausedByLink(e);
+                if (e.Outcome == WriteOutcome.NotApplied)
+                    _refused.Add(number);
             }
         }
         return acknowledged;

@@ -27,5 +27,5 @@ internal static class Patient
     }
 
     private static bool IsPassing(RaftKvError error, bool isRepaired) =>
-        error is RaftKvError.Timeout or RaftKvError.NoLeader || (isRepaired && error == RaftKvError.Repairing);
+        error is RaftKvError.Timeout or RaftKvError.NoLeader or RaftKvError.Busy || (isRepaired && error == RaftKvError.Repairing);
 }
