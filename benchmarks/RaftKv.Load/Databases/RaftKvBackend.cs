@@ -19,6 +19,7 @@ internal sealed class RaftKvBackend(KeyValueStore store, IDistributedCache cache
     public const int ValueBytes = 256;
 
     private const int Producers = 64;
+    private const int FillAttemptsMax = 10;
     private const int KeyCount = 100_000;
 
     private static readonly PutOptions Expiring = new() { TimeToLive = TimeSpan.FromHours(1) };
@@ -105,7 +106,24 @@ internal sealed class RaftKvBackend(KeyValueStore store, IDistributedCache cache
     public Task PutExpiringAsync() => store.PutAsync(AnyKey(), AnyValue(), Expiring).AsTask();
 
     public Task PutManyAsync(int count, int callers) =>
-        Parallel.ForAsync(0, count, new ParallelOptions { MaxDegreeOfParallelism = callers }, (_, _) => new ValueTask(PutAsync()));
+        Parallel.ForAsync(0, count, new ParallelOptions { MaxDegreeOfParallelism = callers }, (_, _) => PutUntilAdmittedAsync());
+
+    // A fill has more callers than a slow disk serves within the timeout.
+    private async ValueTask PutUntilAdmittedAsync()
+    {
+        for (int attempt = 1; ; attempt++)
+        {
+            try
+            {
+                await PutAsync();
+                return;
+            }
+            catch (RaftKvException refusal) when (refusal.Error == RaftKvError.Busy && attempt < FillAttemptsMax)
+            {
+                await Console.Error.WriteLineAsync($"  A put of the fill is repeated: {refusal.Message}");
+            }
+        }
+    }
 
     private ReadOnlyMemory<byte> AnyKey() => _keys[Random.Shared.Next(KeyCount)];
 
