@@ -45,7 +45,8 @@ internal sealed class ReadAheadPrinter(int mebibytesMax = 64)
                 await read(pair => Add(pair, chunks, stopSource.Token), stopSource.Token).ConfigureAwait(false);
                 chunks.Add(_chunk, stopSource.Token);
             }
-            catch (Exception failure) when (HasWaited && failure is CompactedException or RaftKvException)
+            // An application's member reports a compacted revision without a code.
+            catch (Exception failure) when (HasWaited && failure is CompactedException or RaftKvException { Error: RaftKvError.Unspecified })
             {
                 throw new IOException(
                     $"The list is incomplete, because its output was more than {mebibytesMax} MiB behind. Write it to a file first, or list a "

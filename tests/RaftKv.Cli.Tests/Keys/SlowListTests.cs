@@ -32,18 +32,17 @@ public sealed class SlowListTests
     [Fact]
     public async Task A_compaction_beyond_the_limit_is_reported_with_its_cause()
     {
-        ReadAheadPrinter printer = new(mebibytesMax: 2);
-
-        IOException failure = await Assert.ThrowsAsync<IOException>(() => printer.RunAsync(
-            (onPair, _) =>
-            {
-                Array.ForEach([.. Enumerable.Repeat(LargePair, 4)], onPair);
-                throw new CompactedException(1, 2);
-            },
-            _ => Assert.True(SpinWait.SpinUntil(() => printer.HasWaited, Until.WaitLimit)),
-            CancellationToken.None));
+        IOException failure = await Assert.ThrowsAsync<IOException>(() => FailBeyondLimitAsync(new CompactedException(1, 2)));
 
         Assert.Matches("more than 2 MiB behind.*compacted", failure.Message);
+    }
+
+    [Fact]
+    public async Task An_outage_beyond_the_limit_is_not_blamed_on_the_output()
+    {
+        RaftKvException outage = new("No leader.", WriteOutcome.NotApplied) { Error = RaftKvError.NoLeader };
+
+        Assert.Same(outage, await Assert.ThrowsAsync<RaftKvException>(() => FailBeyondLimitAsync(outage)));
     }
 
     [Fact]
@@ -70,6 +69,19 @@ public sealed class SlowListTests
         Assert.Equal(0, await cluster.RunAsync(output, ["list", "a/", "--values"], CancellationToken.None));
 
         Assert.Equal(3000, output.ToString().Split(output.NewLine, StringSplitOptions.RemoveEmptyEntries).Length);
+    }
+
+    private static Task FailBeyondLimitAsync(Exception failure)
+    {
+        ReadAheadPrinter printer = new(mebibytesMax: 2);
+        return printer.RunAsync(
+            (onPair, _) =>
+            {
+                Array.ForEach([.. Enumerable.Repeat(LargePair, 4)], onPair);
+                throw failure;
+            },
+            _ => Assert.True(SpinWait.SpinUntil(() => printer.HasWaited, Until.WaitLimit)),
+            CancellationToken.None);
     }
 
     private sealed class CompactingWriter(IKeyValueStore store) : StringWriter
