@@ -76,7 +76,10 @@ public static class QueueExtensions
                 serviceKey,
                 (provider, _) => new QueueMetrics(
                     builder.GetStoreOrClient(provider), builder.Key, name, WorkPrefix.Of(provider, builder.Key), ClockOf(provider),
-                    LoggerOf(provider)));
+                    LoggerOf(provider))
+                {
+                    HasHandler = provider.GetKeyedService<QueueHandlerMonitor>(serviceKey with { IsHandler = true }) is not null,
+                });
             builder.Services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<QueueMetrics>(serviceKey));
         }
         return builder;

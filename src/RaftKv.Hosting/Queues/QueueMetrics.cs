@@ -16,6 +16,9 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
     private readonly StoreFailureLogFilter _logFilter = new(store);
     private QueueStatus? _status;
 
+    /// <summary>Whether a handler of the queue starts in this process.</summary>
+    public bool HasHandler { get; init; }
+
     /// <summary>The last status, or null while it cannot be read.</summary>
     public QueueStatus? Status => Volatile.Read(ref _status);
 
@@ -33,11 +36,12 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
         meter.CreateObservableGauge("raftkv.queue.waiting.age", () => Observe(static status => status.OldestWaitingAge?.TotalSeconds), "s");
         meter.CreateObservableGauge("raftkv.queue.blocked_groups", () => Observe(static status => status.BlockedGroupCount), "{group}");
         Task stopTask = Task.Delay(Timeout.InfiniteTimeSpan, time, stoppingToken);
-        for (bool isRegistered = false; !stoppingToken.IsCancellationRequested;)
+        for (bool isRegistered = false, isHandlerStarting = HasHandler; !stoppingToken.IsCancellationRequested;)
         {
             try
             {
-                QueueStatus status = await store.Queues.GetStatusAsync(queueName, stoppingToken).ConfigureAwait(false);
+                QueueStatus status = await store.Queues.GetStatusAsync(queueName, isHandlerStarting, stoppingToken).ConfigureAwait(false);
+                isHandlerStarting = false;
                 Volatile.Write(ref _status, status);
                 isRegistered = isRegistered || await TryRegisterQueueNameAsync(LogFailure, stoppingToken).ConfigureAwait(false);
                 if (isRegistered)

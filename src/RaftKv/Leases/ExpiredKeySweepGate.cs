@@ -28,6 +28,9 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
     private const int QueriesInFlightMax = LeaseRequestRouter.OpenCallsMax / 2;
     private const int FewLeasesMax = 16;
 
+    // A sweep usually has nothing to delete, and then ends sooner than a search for the leases of more keys.
+    private const int KeysSearchedAtOnceMax = 4096;
+
     private readonly Lock _lock = new();
     private Task? _confirmationAttempt;
     private long _lastTickAt = node.Time.GetTimestamp();
@@ -133,6 +136,15 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
     {
         if (IsOpen || !HasExpiringKeys())
             return true;
+        if (reader.Read(view => CountKeys(view, keyRanges)) > KeysSearchedAtOnceMax)
+        {
+            Task headStart = InPlaceTask.Delay(node.CallTimeout.Duration / 10, node.Time);
+            await InPlaceTask.WhenAny(sweepConfirmation, headStart).OrCanceled(cancellationToken).InPlace();
+            // The barrier leaves the clock's thread, which a long read must not block.
+            await deadline.WithDeadline(reader.ReadBarrierAsync(cancellationToken)).InPlace();
+            if (IsOpen)
+                return true;
+        }
         if (reader.Read(view => FindExpiringLeases(view, keyRanges, deadline, cancellationToken)) is not { } leaseIds)
             return false;
         if (leaseIds.Count == 0)
@@ -199,6 +211,9 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
         }
         await deadline.WithDeadline(new ValueTask(attempt.OrCanceled(cancellationToken))).InPlace();
     }
+
+    private static long CountKeys(MvccReadTransaction view, IReadOnlyList<KeyRange> keyRanges) =>
+        keyRanges.Sum(range => new SnapshotView(view).Range(MvccQueryAdapter.CreateCountQuery(range, 0)).Count);
 
     private static Operation? FindKeyReadingOperation(StoreCommand command) => command switch
     {

@@ -55,6 +55,22 @@ public sealed class IdleQueueTests
         Assert.All(metrics, static one => Assert.NotNull(one.Status));
     });
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void The_metrics_leave_the_first_scan_of_delayed_items_to_a_starting_handler(bool hasHandler) => SimulatedMember.Run(async member =>
+    {
+        InterposedMember store = new(member.Store);
+        await member.Store.Queues.EnqueueAsync("q", 1, TypeOf<int>(), TimeSpan.FromHours(1));
+        QueueMetrics metrics = new(store, null, "q", WorkPrefix.Default, member.Store.TimeProvider, new LineLogger()) { HasHandler = hasHandler };
+
+        _ = metrics.RunAsync(default);
+        await member.SettleAsync();
+
+        Assert.Equal((1, !hasHandler), (metrics.Status?.Depth, store.Calls.Contains("Range")));
+        Assert.Contains("Range", await RecordCallsAsync(member, store, seconds: 6));
+    });
+
     private static async Task<string[]> RecordCallsAsync(SimulatedMember member, InterposedMember store, int seconds)
     {
         store.Calls.Clear();

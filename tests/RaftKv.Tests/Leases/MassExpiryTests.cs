@@ -70,6 +70,21 @@ public sealed class MassExpiryTests
         Assert.Equal(0, world.Run(new ValueTask<DeleteResult>(first)).Deleted);
     }
 
+    [Fact]
+    public void A_page_that_is_read_during_a_short_sweep_does_not_cost_a_scan_of_its_range()
+    {
+        StoreWorld world = new(
+            seed: 1, members: 1, format: MachineFormat.Newest, options: new KeyValueStoreOptions { TransactionOperationsMax = KeysPerLease });
+        Fill(world, TimeSpan.FromHours(1));
+        SimulatedNode node = CauseOutage(world, isPause: false);
+        KeyValueStore store = world.Store(node);
+        long allocatedBefore = GC.GetAllocatedBytesForCurrentThread();
+
+        Assert.Single(world.Run(store.RangeAsync(KeyRange.Prefix("cache/"), new RangeOptions { Limit = 1 })).Items);
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocatedBefore, 0, Keys * 64);
+    }
+
     internal static string KeyOf(int lease, int number) => $"cache/{number:D3}/{lease:D2}";
 
     internal static long OverdueKeys(SimulatedNode node)
@@ -78,7 +93,7 @@ public sealed class MassExpiryTests
         return view.Range(new RangeQuery { Key = "cache/"u8.ToArray(), RangeEnd = "cache0"u8.ToArray(), CountOnly = true }).Count;
     }
 
-    internal static void Fill(StoreWorld world)
+    internal static void Fill(StoreWorld world, TimeSpan? timeToLive = null)
     {
         KeyValueStore store = world.Store(world.Cluster.Leader!);
         world.Run(store.PutAsync("plain", ""));
@@ -86,7 +101,7 @@ public sealed class MassExpiryTests
         for (int lease = 0; lease < Leases; lease++)
         {
             PutOptions options = new() { Lease = TtlLeaseIdRange.FirstId + 1 + lease };
-            world.Run(store.Leases.GrantAsync(TimeSpan.FromSeconds(10), options.Lease));
+            world.Run(store.Leases.GrantAsync(timeToLive ?? TimeSpan.FromSeconds(10), options.Lease));
             world.Run(store.TransactAsync(
                 Transaction.Always([.. Enumerable.Range(0, KeysPerLease).Select(number => Operation.Put(KeyOf(lease, number), "", options))])));
         }

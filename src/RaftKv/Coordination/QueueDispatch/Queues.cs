@@ -255,7 +255,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<QueueStatus> GetStatusAsync(string name, CancellationToken cancellationToken = default) =>
-        await CreateInspector(name).GetStatusAsync(_oldestReadyFinder, _dueItemFinder, _oldestGroupedFinder, cancellationToken).InPlace();
+        await GetStatusAsync(name, isConsumerStarting: false, cancellationToken).InPlace();
 
     /// <summary>Lists one page of the running, delayed or dead items, with their times and reasons.</summary>
     /// <param name="name">The queue's name.</param>
@@ -376,6 +376,10 @@ public sealed class Queues
             editor =>
                 QueueEditor.ChangeEachAsync(claimRevisions.Keys, id => editor.RetryNowAsync(id, claimRevisions[id], cancellationToken))).InPlace();
     }
+
+    /// <summary>A consumer registers only after it has read all delayed items. It then ends the due delays, so no second scan is needed.</summary>
+    internal ValueTask<QueueStatus> GetStatusAsync(string name, bool isConsumerStarting, CancellationToken cancellationToken) =>
+        CreateInspector(name).GetStatusAsync(_oldestReadyFinder, isConsumerStarting ? null : _dueItemFinder, _oldestGroupedFinder, cancellationToken);
 
     /// <summary>Describes a queue's consumers and running items.</summary>
     internal ValueTask<QueueConsumerActivity> GetActivityAsync(string name, CancellationToken cancellationToken = default) =>

@@ -20,7 +20,7 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
     private IKeyValueStore Store => context.Store;
 
     public async ValueTask<QueueStatus> GetStatusAsync(
-        OldestReadyItemFinder oldestReadyFinder, DueItemFinder dueItemFinder, OldestGroupedItemFinder oldestGroupedFinder,
+        OldestReadyItemFinder oldestReadyFinder, DueItemFinder? dueItemFinder, OldestGroupedItemFinder oldestGroupedFinder,
         CancellationToken cancellationToken)
     {
         QueueKeyLayout.KeyFolder[] folders = [keyLayout.Items, keyLayout.Claims, keyLayout.DeadLetters];
@@ -40,7 +40,7 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
         (long groupedCount, long ticketCount, RangeResult blockers) = (groupResults[0].Count, groupResults[1].Count, groupResults[3]);
         (long depth, long ready, long deadLetterCount) =
             (Math.Max(0, counts[0] - ticketCount + groupedCount - counts[2]), Math.Max(0, counts[0] - counts[1]), counts[2]);
-        (long dueCount, string? firstDueId) = counts[1] > deadLetterCount && results[^2].Count == 0
+        (long dueCount, string? firstDueId) = dueItemFinder is not null && counts[1] > deadLetterCount && results[^2].Count == 0
             ? await dueItemFinder.FindAsync(context, keyLayout, cancellationToken).InPlace()
             : default;
         string? oldestReadyId = new[] { await oldestReadyFinder.FindAsync(keyLayout, cancellationToken).InPlace(), firstDueId }
