@@ -10,7 +10,7 @@ internal sealed class RemoteCallerDeadline(DateTime deadline, TimeProvider time)
     // The rest of the time is for a write that is admitted at the last moment.
     private const double WaitFractionMax = 2.0 / 3;
 
-    // A lag that is growing will be longer by the time that a new write is applied.
+    // Applying may slow down further before it reaches a new write.
     private const int ApplyLagFactor = 2;
 
     private static readonly TimeSpan ApplyLagMin = TimeSpan.FromMilliseconds(100);
