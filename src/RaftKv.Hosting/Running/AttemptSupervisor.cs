@@ -161,6 +161,7 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
     // A completion is fenced, so a commit with an unknown outcome can be sent again. That saves running the code again.
     private async Task CommitAsync(SupervisedAttempt attempt, Action<Exception> reportOutage)
     {
+        RetryBackoff? backoff = null;
         for (int tries = 1; ; tries++)
         {
             try
@@ -172,8 +173,7 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
                 && (tries < CommitTriesMax || IsNeverCausedByWork(failure)))
             {
                 reportOutage(failure);
-                await Task.Delay(StoreProbe.RetryInterval, _storeClock, CancellationToken.None).WaitAsync(attempt.Hold.EndedToken)
-                    .ConfigureAwait(false);
+                await (backoff ??= new RetryBackoff(_storeClock)).DelayAsync(attempt.Hold.EndedToken).ConfigureAwait(false);
             }
         }
     }

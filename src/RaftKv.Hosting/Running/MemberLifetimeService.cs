@@ -11,7 +11,6 @@ internal sealed class MemberLifetimeService(
     IHostedMember member, RaftKvOptions options, IHostApplicationLifetime? lifetime, IOptions<HostOptions> hostOptions, ILogger logger)
     : BackgroundService, IHostedLifecycleService
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan StartupWaitMax = TimeSpan.FromSeconds(10);
 
     private Task? _openTask;
@@ -110,6 +109,7 @@ internal sealed class MemberLifetimeService(
 
     private async Task OpenAsync()
     {
+        RetryBackoff backoff = new(options.TimeProvider);
         for (string? loggedMessage = null; !member.Completion.IsCompleted;)
         {
             try
@@ -130,7 +130,7 @@ internal sealed class MemberLifetimeService(
                 if (failure.Message != loggedMessage)
                     member.LogRetry(logger, failure);
                 loggedMessage = failure.Message;
-                await member.Completion.WaitAsync(RetryDelay, options.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.WhenAny(member.Completion, backoff.DelayAsync(CancellationToken.None)).ConfigureAwait(false);
             }
             catch (RaftKvException failure)
             {

@@ -7,7 +7,7 @@ namespace RaftKv.Coordination;
 /// <remarks>A probe changes nothing. Its key only has to be one that the caller has permission for.</remarks>
 internal sealed class StoreProbe(IKeyValueStore store, TimeProvider timeProvider)
 {
-    public static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan RetryInterval = RetryBackoff.DelayMax;
 
     // Failures that are closer together belong to one outage.
     private static readonly TimeSpan OutageGapMax = TimeSpan.FromSeconds(30);
