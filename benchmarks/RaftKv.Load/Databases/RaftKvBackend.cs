@@ -106,10 +106,10 @@ internal sealed class RaftKvBackend(KeyValueStore store, IDistributedCache cache
     public Task PutExpiringAsync() => store.PutAsync(AnyKey(), AnyValue(), Expiring).AsTask();
 
     public Task PutManyAsync(int count, int callers) =>
-        Parallel.ForAsync(0, count, new ParallelOptions { MaxDegreeOfParallelism = callers }, (_, _) => PutUntilAdmittedAsync());
+        Parallel.ForAsync(0, count, new ParallelOptions { MaxDegreeOfParallelism = callers }, (_, _) => PutWithRetriesAsync());
 
-    // A fill has more callers than a slow disk serves within the timeout.
-    private async ValueTask PutUntilAdmittedAsync()
+    // A disk can stall for longer than the timeout under a fill. A random put may be applied twice.
+    private async ValueTask PutWithRetriesAsync()
     {
         for (int attempt = 1; ; attempt++)
         {
@@ -118,9 +118,10 @@ internal sealed class RaftKvBackend(KeyValueStore store, IDistributedCache cache
                 await PutAsync();
                 return;
             }
-            catch (RaftKvException refusal) when (refusal.Error == RaftKvError.Busy && attempt < FillAttemptsMax)
+            catch (RaftKvException failure)
+                when (failure.Error is RaftKvError.Busy or RaftKvError.Timeout or RaftKvError.NoLeader && attempt < FillAttemptsMax)
             {
-                await Console.Error.WriteLineAsync($"  A put of the fill is repeated: {refusal.Message}");
+                continue;
             }
         }
     }
