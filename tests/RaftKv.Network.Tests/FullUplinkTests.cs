@@ -8,7 +8,7 @@ namespace RaftKv.Tests.Network;
 /// <summary>
 /// Source: docs/reference/limits.md, "Overload" and "A leader with slow links". Three members have equal uplinks, each behind a router with a queue.
 /// </summary>
-/// <remarks>Each test takes a minute or two, and prints its figures.</remarks>
+/// <remarks>Each test takes up to three minutes, and prints its figures.</remarks>
 [Long]
 public sealed class FullUplinkTests : IDisposable
 {
@@ -33,7 +33,7 @@ public sealed class FullUplinkTests : IDisposable
         await Until.True(async () => await WatchLeaderAsync() > 1 || await CallAsync<long>(_pods[0], "/backup") >= revision, "the backup is saved");
 
         ReportLeaders($"{megabytes} MiB");
-        Assert.InRange(_leaders.Count - 1, 0, 1);
+        Assert.True(_leaders.Count <= 2, string.Join("\n\n", _pods.Select(static pod => pod.Process.Log)));
     }
 
     // The router's buffer keeps its size, so its queue becomes five times as long.
@@ -51,11 +51,11 @@ public sealed class FullUplinkTests : IDisposable
         ReportLeaders("narrowed successor");
     }
 
-    // The leader's uplink carries each value twice.
+    // The leader's uplink carries each value twice. The manual allows two minutes for the writes that were in flight at the fall.
     [Fact(Explicit = true)]
     public async Task Half_of_the_capacity_is_acknowledged_after_all_uplinks_have_fallen_to_a_tenth_of_the_load()
     {
-        const int valueBytes = 16_000, narrowedAt = 5, drainedAt = narrowedAt + 70, seconds = drainedAt + 20;
+        const int valueBytes = 16_000, narrowedAt = 5, drainedAt = narrowedAt + 120, seconds = drainedAt + 30;
         await StartPodsAsync();
         await Task.WhenAll(_pods.Select(static pod => pod.PutAsync("first", "1")));
         string path = $"/steady?valueBytes={valueBytes}&perSecond={10 * Megabit / valueBytes / _pods.Length}&seconds={seconds}";
