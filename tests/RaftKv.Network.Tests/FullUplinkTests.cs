@@ -55,7 +55,7 @@ public sealed class FullUplinkTests : IDisposable
     [Fact(Explicit = true)]
     public async Task Half_of_the_capacity_is_acknowledged_after_all_uplinks_have_fallen_to_a_tenth_of_the_load()
     {
-        const int valueBytes = 16_000, narrowedAt = 5, drainedAt = narrowedAt + 120, seconds = drainedAt + 30;
+        const int valueBytes = 16_000, narrowedAt = 5, drainEndMax = narrowedAt + 120, seconds = drainEndMax + 30;
         await StartPodsAsync();
         await Task.WhenAll(_pods.Select(static pod => pod.PutAsync("first", "1")));
         string path = $"/steady?valueBytes={valueBytes}&perSecond={10 * Megabit / valueBytes / _pods.Length}&seconds={seconds}";
@@ -68,7 +68,10 @@ public sealed class FullUplinkTests : IDisposable
         double ShareOfCapacity(int from, int to) => 2.0 * valueBytes * acknowledged.Sum(counts => counts[from..to].Sum()) / (to - from) / Megabit;
         IEnumerable<string> shares = Enumerable.Sequence(narrowedAt, seconds - 10, 10).Select(from => $"{ShareOfCapacity(from, from + 10):0.00}");
         Report($"acknowledged part of the capacity in each 10 s after the fall: {string.Join(' ', shares)}");
-        Assert.InRange(ShareOfCapacity(drainedAt, seconds), 0.5, 1.2);
+        // Nothing is acknowledged during the drain. Afterward, the share of any ten seconds varies threefold, so all of them count.
+        int drainEnd = 10 + Enumerable.Sequence(narrowedAt, seconds - 10, 10).LastOrDefault(from => ShareOfCapacity(from, from + 10) == 0);
+        Assert.InRange(drainEnd, narrowedAt, drainEndMax);
+        Assert.InRange(ShareOfCapacity(drainEnd, seconds), 0.5, 1.2);
     }
 
     public void Dispose()
