@@ -136,7 +136,7 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
     {
         if (IsOpen || !HasExpiringKeys())
             return true;
-        if (reader.Read(view => CountKeys(view, keyRanges)) > KeysSearchedAtOnceMax)
+        if (keyRanges.Sum(range => reader.Count(range, revision: 0)) > KeysSearchedAtOnceMax)
         {
             Task headStart = InPlaceTask.Delay(node.CallTimeout.Duration / 10, node.Time);
             await InPlaceTask.WhenAny(sweepConfirmation, headStart).OrCanceled(cancellationToken).InPlace();
@@ -211,9 +211,6 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
         }
         await deadline.WithDeadline(new ValueTask(attempt.OrCanceled(cancellationToken))).InPlace();
     }
-
-    private static long CountKeys(MvccReadTransaction view, IReadOnlyList<KeyRange> keyRanges) =>
-        keyRanges.Sum(range => new SnapshotView(view).Range(MvccQueryAdapter.CreateCountQuery(range, 0)).Count);
 
     private static Operation? FindKeyReadingOperation(StoreCommand command) => command switch
     {
